@@ -6,7 +6,7 @@ in
   n3x.collections.home = {
     networks.home = { bridge = "br0"; dhcp = "external"; };
 
-    backupTargets.nas = { repository = "/mnt/nas/backups"; keyFile = "/run/n3x/secrets/backup"; };
+    backupTargets.nas.repository = "/mnt/nas/backups";
     backupSchedules.nightly = { at = "02:30"; keep = { daily = 7; weekly = 4; monthly = 12; }; timeZone = "UTC"; };
 
     vms.deb = {

@@ -106,8 +106,7 @@
     };
     keyFile = {
       type = "hostFile";
-      description = "the password that encrypts the repository";
-      required = true;
+      description = "a file with the password of the repository (default: the target has its own key)";
     };
     credentialsFile = { type = "hostFile"; description = "lines of NAME=VALUE for S3 or REST"; };
     caFile = { type = "hostFile"; description = "the CA certificate of the server"; };

@@ -54,6 +54,7 @@ const FOLDERS: Readonly<Record<string, readonly [Suite, Weight]>> = {
   'tests/hosts/gate': ['gate', 'heavy'],
   'tests/hosts/hiccups.test.ts': ['acceptance', 'heavy'],
   'tests/hosts/k3s': ['acceptance', 'heavy'],
+  'tests/hosts/live/upgrade-bbaf659e.test.ts': ['acceptance', 'heavy'],
   'tests/hosts/live/upgrade-e5356626.test.ts': ['acceptance', 'heavy'],
   'tests/hosts/machine': ['machines', 'heavy'],
   'tests/hosts/tutorial': ['acceptance', 'heavy'],

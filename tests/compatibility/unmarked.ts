@@ -18,10 +18,17 @@ function beyond(one: Accepted, other: Accepted): string[] {
   return found;
 }
 
-function* ofOldPlace(then: Accepted, now: Accepted, later: readonly Marker[]): Generator<string> {
+/** `ofOwner` has the later markers of the object that holds the place. Only a test there can see that a field is missing. */
+function* ofOldPlace(
+  then: Accepted,
+  now: Accepted,
+  later: readonly Marker[],
+  ofOwner: readonly Marker[],
+): Generator<string> {
   if (later.some(isWhole)) yield 'is older than its `since` says';
   if (!isDeepStrictEqual(then.default, now.default)) yield 'has another default';
-  if (then.optional !== now.optional) yield now.optional ? 'has become optional' : 'is no longer optional';
+  if (then.optional && !now.optional) yield 'is no longer optional';
+  if (now.optional && !then.optional && !ofOwner.some(isTest)) yield 'has become optional';
   const listed = later.flatMap(({ only }) => (typeof only === 'object' ? only : []));
   const unmarked = { ...now, ...(now.values && { values: now.values.filter((value) => !listed.includes(value)) }) };
   if (then.type === now.type) yield* beyond(then, unmarked).map((what) => `no longer takes ${what}`);
@@ -57,7 +64,9 @@ export function unmarkedChanges(format: number, released: StoredOutline, today: 
       (role === 'member' && laterAt(parent).some(isTest)) ||
       accepted.values?.every((value) => later.some(({ only }) => typeof only === 'object' && only.includes(value))) ===
         true;
-    const problems = [...(then === undefined ? ofNewPlace(place, isMarked) : ofOldPlace(then, accepted, later))];
+    const problems = [
+      ...(then === undefined ? ofNewPlace(place, isMarked) : ofOldPlace(then, accepted, later, laterAt(parent))),
+    ];
     if (later.some(({ before }) => before === 'omit') && !canBeOmitted(today, place))
       problems.push('cannot be omitted');
     lines.push(...problems.map((problem) => `${path} ${problem}`));

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { open, readdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Host, outputOf, until } from './cluster.ts';
+import { type Host, outputOf, run, until } from './cluster.ts';
 
 /** Time limit in ms of anything that boots a guest or runs restic, on a busy machine. */
 export const SLOW_MS = 400_000;
@@ -73,4 +73,18 @@ export async function packsOf(repository: string): Promise<string[]> {
   const paths = entries.filter((entry) => entry.isFile()).map(({ parentPath, name }) => join(parentPath, name));
   const sized = await Promise.all(paths.map(async (path) => ({ path, size: (await stat(path)).size })));
   return sized.sort((a, b) => b.size - a.size).map(({ path }) => path);
+}
+
+/** Whether restic opens a local repository with this password. */
+export async function opens(repository: string, password = ''): Promise<boolean> {
+  const args = ['-r', repository, '--no-cache', '--no-lock', 'cat', 'config'];
+  const { code, stderr } = await run('restic', args, { env: { RESTIC_PASSWORD: password } });
+  if (code !== 0 && !stderr.includes('wrong password')) throw new Error(stderr);
+  return code === 0;
+}
+
+/** The codes of the cluster's warnings. */
+export async function warningCodes(host: Host): Promise<string[]> {
+  const { warnings = [] }: { warnings?: { code: string }[] } = JSON.parse(await ok(host, 'cluster status -o json'));
+  return warnings.map(({ code }) => code);
 }

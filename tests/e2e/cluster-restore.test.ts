@@ -116,7 +116,7 @@ async function drill(t: Test): Promise<void> {
   const spare = await fresh.add('spare', ROOM);
   const key = await keyFile(fresh.directory);
   const first = join(fresh.directory, 'repository');
-  await Promise.all([spare.start(), fill(lost, fromManual('backup target create', first, key))]);
+  await Promise.all([spare.start(), fill(lost, `${fromManual('backup target create', first, key)} --key-file ${key}`)]);
   const names = await namesOn(lost.host(0));
   const db = await lost.host(0).vm('db');
 

@@ -27,7 +27,7 @@ export { until };
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 /** This build's n3xd. */
 export const N3XD = join(ROOT, 'packages/agent/bin/n3xd.mjs');
-const N3XCTL = join(ROOT, 'packages/cli/bin/n3xctl.mjs');
+export const N3XCTL = join(ROOT, 'packages/cli/bin/n3xctl.mjs');
 /** The flake of a guest that runs on any machine. */
 export const GUEST = join(ROOT, 'examples/tiny-guest');
 

@@ -160,7 +160,7 @@ await t.test('a failure leaves nothing behind, and the form can be sent again', 
     Password: 'another one',
     'Repeat it': 'another one',
   });
-  t.match(await me.attempt(), 'the secret backup-keys.vault exists');
+  t.match(await me.attempt(), 'backup target vault exists with another key');
   await me.press('Cancel', 'dialog');
 
   await me.follow('Audit');

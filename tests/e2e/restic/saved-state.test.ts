@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { saveState, secretsKeyOf } from '@n3x/agent/backups/cluster-state';
+import { masterKeyOf, saveState, secretsKey } from '@n3x/agent/backups/cluster-state';
 import { testBackups } from '@n3x/agent/backups/test-backups';
 import { planRestore } from '@n3x/agent/recovery/from-target';
 import { derivedKey, seal, unseal, unwrap, wrapAll } from '@n3x/agent/secrets/cipher';
@@ -33,7 +33,7 @@ t.test('the key of a repository opens its state and its secrets', async (t) => {
   await restic.openOrCreate();
   const lab = new SampleCluster();
   const { state } = lab;
-  const { recipient } = await secretsKeyOf(restic);
+  const { recipient } = await secretsKey(await masterKeyOf(restic));
   lab.apply({ type: 'backupTargetAdd', name: 'vault', settings: from, draft: { recipient } });
   lab.apply({ type: 'hostSealKeys', hostId: 1, sealKeys: [sampleRecipient(1)] });
   lab.apply(sampleSecret(state, 'pw'));

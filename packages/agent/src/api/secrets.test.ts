@@ -102,21 +102,3 @@ t.test('a ciphertext does not pass for another secret, version or cluster', asyn
 t.test('own flakes get the same module as the guests that n3x describes', async (t) => {
   t.equal(await readFile(new URL('../../../../nix/guest-secrets.nix', import.meta.url), 'utf8'), SECRETS_MODULE);
 });
-
-t.test('a change to the secret that is the key of a backup target names that target', async (t) => {
-  const lab = await shop(t);
-  const KEY = '/v1/secrets/backup';
-  const codes = async (method: 'PUT' | 'DELETE', path: string, body?: object) => {
-    const { status, text } = await lab.root(method, path, body);
-    t.equal(status, 200, text);
-    return text.match(/Backup(?:KeyChanged|FileWithdrawn)/g) ?? [];
-  };
-  const settings = { repository: '/srv/r', keyFile: '/run/n3x/secrets/backup' };
-  lab.must({ type: 'backupTargetAdd', name: 'nas', settings });
-  t.same(await codes('PUT', KEY, { value: 'one' }), []);
-  t.same(await codes('PUT', `${KEY}/hosts`, { hosts: 'all' }), []);
-  t.same(await codes('PUT', KEY, { value: 'one' }), [], 'the same value');
-  t.same(await codes('PUT', KEY, { value: 'two' }), ['BackupKeyChanged']);
-  t.same(await codes('PUT', `${KEY}/hosts`, { hosts: ['n1'] }), ['BackupFileWithdrawn']);
-  t.same(await codes('DELETE', KEY), ['BackupFileWithdrawn']);
-});

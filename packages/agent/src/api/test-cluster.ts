@@ -1,5 +1,6 @@
 /** For tests of the API: a cluster in memory with the real state machine, and a client for its Unix sockets. */
 
+import { fail } from 'node:assert';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -362,7 +363,11 @@ export class TestHost implements ApiBackend {
     journal: { log: () => undefined },
     hasKvm: () => false,
   });
-  readonly backups = testBackups(() => join(this.socket, '..'));
+  readonly backups = testBackups(() => join(this.socket, '..'), {
+    hostId: () => this.hostId,
+    state: () => this.cluster.state ?? fail('no cluster'),
+    open: async (secret) => await (await this.keyring()).open(secret),
+  });
   readonly uploads = this.backups.clients;
 
   progress: ApiBackend['progress'] = async () => ({ state: 'working', message: `n${this.hostId} works` });

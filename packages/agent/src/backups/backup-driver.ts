@@ -3,10 +3,13 @@
  * action to run, and when. It identifies each action by a token.
  */
 
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { type Cursor, isActive } from '@n3x/core/model/backup/backup-job';
+import type { BackupTarget, StateResult } from '@n3x/core/model/backup/backup-target';
 import type { ObjectChange } from '@n3x/core/model/object';
+import type { Secret } from '@n3x/core/model/secret/secret';
 import type { BackupAction, BackupOutcome, BackupPort, BackupResult } from '@n3x/core/ports/backups';
 import type { DriverInput } from '@n3x/core/ports/driver-input';
 import type { ImageAction } from '@n3x/core/ports/images';
@@ -18,6 +21,7 @@ import type { ImageSink } from '../drivers/storage/images/image-store.ts';
 import { listStored } from './catalog.ts';
 import { saveState } from './cluster-state.ts';
 import { copy } from './copy.ts';
+import { KeyFiles } from './keys/key-files.ts';
 import { receiveFile, restore, verify } from './read.ts';
 import { checkRepository, forget, isAppendOnly } from './repository.ts';
 import { Restic, ResticError } from './restic.ts';
@@ -36,6 +40,10 @@ const CHECK_CACHE = 'restic-check-cache-';
 export interface BackupDriverOptions extends Pick<Work, 'store' | 'images' | 'templates' | 'mirrors'> {
   readonly name: string;
   readonly dataDir: string;
+  /** The directory of the socket. */
+  readonly runDir: string;
+  /** Returns the value of a secret. */
+  openSecret(secret: Secret): Promise<Buffer>;
   /** The cluster that this host belongs to, and its id there. */
   readonly membership: { readonly clusterId: string; readonly hostId: number };
   readonly journal: JournalPort;
@@ -108,6 +116,7 @@ export class BackupDriver implements BackupPort {
   readonly clients = new Clients((job) => this.#isActive(job));
   readonly #options: BackupDriverOptions;
   readonly #host: ResticHost;
+  readonly #keyFiles: KeyFiles;
   readonly #running = new Map<number, { readonly job: string; abort(): void; readonly ended: Promise<void> }>();
   /** The start-up clean-ups of files that an earlier n3xd left behind, by directory. None of these promises rejects. */
   readonly #sweeps = new Map<string, Promise<void>>();
@@ -116,7 +125,9 @@ export class BackupDriver implements BackupPort {
 
   constructor(options: BackupDriverOptions) {
     this.#options = options;
-    this.#host = resticHost(options.name, this.#resticDirectory, options.journal);
+    const { name, membership, runDir, journal, loop, openSecret: open } = options;
+    this.#keyFiles = new KeyFiles({ hostId: membership.hostId, runDir, journal, open, state: () => loop().state });
+    this.#host = { ...resticHost(name, this.directory, journal), keyFiles: this.#keyFiles };
   }
 
   /** Call this before the loop starts. */
@@ -126,11 +137,12 @@ export class BackupDriver implements BackupPort {
       changed: (changes) => this.#sweepJobs(changes.some((change) => this.#isFailedRestore(change))),
       reset: () => this.#sweepJobs(true),
     });
-    for (const directory of [this.#resticDirectory, MEMORY_DIRECTORY, ...store.pools.map(({ path }) => path)]) {
+    for (const directory of [this.directory, MEMORY_DIRECTORY, ...store.pools.map(({ path }) => path)]) {
       // Older versions of n3x kept their staging folders in the pools, at first one folder for all targets.
       this.#sweeps.set(directory, this.#removeByPrefix(directory, this.#stagePrefix));
     }
     this.#sweeps.set(cacheOf(this.#host), this.#removeByPrefix(cacheOf(this.#host), CHECK_CACHE));
+    void this.#keyFiles.sweep();
   }
 
   /** Aborts all work. The jobs stay in the log, and the next n3xd continues them. */
@@ -141,6 +153,7 @@ export class BackupDriver implements BackupPort {
     for (const one of running) one.abort();
     this.clients.sweep();
     await Promise.all(running.map(({ ended }) => ended));
+    await this.#keyFiles.stop();
   }
 
   perform(token: number, action: BackupAction): void {
@@ -166,12 +179,20 @@ export class BackupDriver implements BackupPort {
     return new Restic(target, this.#host, signal);
   }
 
+  /** Stores the cluster's state in a target, outside of any job. Rejects only with the signal's reason. */
+  async saveState(target: BackupTarget, signal: AbortSignal): Promise<StateResult> {
+    await this.#sweeps.get(this.directory);
+    const work = { signal, loop: this.#options.loop, restic: (one: Restic['target']) => this.restic(one, signal) };
+    return await saveState(work, target, join(this.directory, `${this.#stagePrefix}${target.name}-${randomUUID()}`));
+  }
+
   /** Writes the backup of a template (an image that was made from a VM) into an image. */
   readTemplate({ target, backup }: Extract<ImageAction, { type: 'restore' }>, sink: ImageSink): Promise<void> {
     return readTemplate(this.restic(target, sink.signal), backup, sink);
   }
 
-  get #resticDirectory(): string {
+  /** The folder for restic's files on this host. */
+  get directory(): string {
     return resticDirectory(this.#options.dataDir);
   }
 
@@ -233,8 +254,8 @@ export class BackupDriver implements BackupPort {
       restic: (target) => this.restic(target, signal),
       client: () => this.clients.wait(action.job, signal),
       stage: async (target) => {
-        await Promise.all([this.#resticDirectory, MEMORY_DIRECTORY].map((directory) => this.#sweeps.get(directory)));
-        return join(this.#resticDirectory, `${this.#stagePrefix}${target}-${action.job}`);
+        await Promise.all([this.directory, MEMORY_DIRECTORY].map((directory) => this.#sweeps.get(directory)));
+        return join(this.directory, `${this.#stagePrefix}${target}-${action.job}`);
       },
       count: (more, upTo) => {
         signal.throwIfAborted();

@@ -1,4 +1,5 @@
 /** Encodes the cluster's state as a file, and stores that file as a snapshot in a restic repository. */
+import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { BACKUP_FORMAT, type BackupHeader, writeBackup } from '@n3x/core/api/backup-file';
@@ -14,6 +15,7 @@ import { mkdir, open, rm } from '../base/disk.ts';
 import { N3X_VERSION } from '../base/version.ts';
 import type { OpeningKey } from '../secrets/cipher.ts';
 import { stateTags } from './catalog.ts';
+import { trimmedKey } from './keys/stored-keys.ts';
 import type { Restic } from './restic.ts';
 import type { Work } from './work.ts';
 
@@ -66,21 +68,34 @@ export function stateFile(
   return { header, frames: framesOf(header, objects) };
 }
 
-/**
- * Derives the key for secrets from a repository's master key. It is therefore the same under every password of the
- * repository.
- */
-export async function secretsKeyOf(restic: Restic): Promise<OpeningKey> {
+/** The key with which restic encrypts a repository. Each password of the repository opens it. */
+export async function masterKeyOf(restic: Restic): Promise<Buffer> {
   const { stdout } = await restic.run(['cat', 'masterkey', '--no-lock'], { isImpatient: true });
   const master = masterKeySchema.safeParse(parseJson(stdout)).data;
   if (master === undefined) throw new N3xError('N3X_DRIVER', `restic does not show the key of ${restic.target.name}`);
-  const { derivedKey } = await import('../secrets/cipher.ts');
-  return await derivedKey(Buffer.from(master.encrypt, 'base64'));
+  return Buffer.from(master.encrypt, 'base64');
+}
+
+/**
+ * Derives the key for secrets from a repository's master key, and from the target's `key` if the cluster holds that. Then
+ * the other passwords of the repository, such as that of agent hosts, open no secret.
+ */
+export async function secretsKey(master: Buffer, key?: Buffer): Promise<OpeningKey> {
+  const { derivedKey, stretchedKey } = await import('../secrets/cipher.ts');
+  return await derivedKey(key === undefined ? master : await stretchedKey(trimmedKey(key), master, 'secrets'));
+}
+
+/** Tells one repository from another at the same address. */
+export function masterHash(master: Buffer): string {
+  return createHash('sha256').update(master).digest('hex').slice(0, 16);
 }
 
 /** Rejects if the secrets are encrypted for an earlier repository at this address. */
-async function checkSecretsKey(restic: Restic, { name, recipient }: BackupTarget): Promise<void> {
-  if (recipient === undefined || (await secretsKeyOf(restic)).recipient === recipient) return;
+async function checkSecretsKey(restic: Restic, { name, recipient, keys }: BackupTarget): Promise<void> {
+  if (recipient === undefined) return;
+  // Only servers have a key that the cluster holds. So such a target records the hash of its master key.
+  const master = await masterKeyOf(restic);
+  if (keys ? keys.masterHash === masterHash(master) : recipient === (await secretsKey(master)).recipient) return;
   const message = `its repository was replaced, and cannot open the secrets: run \`n3xctl backup target set ${name} --secrets\`, and make a backup`;
   throw new N3xError('N3X_REFUSED', message);
 }
@@ -106,7 +121,8 @@ export async function saveState(
       for await (const frame of frames) await file.writeFile(frame);
     }
     await restic.run(['backup', '--quiet', '--force', '--host', clusterName, '--tag', tags, '.'], { cwd: stage });
-    if (state.table('secret').size > 0) await checkSecretsKey(restic, target);
+    if (state.table('secret').size > 0)
+      await checkSecretsKey(restic, state.table('backuptarget').get(target.name) ?? target);
     return { index };
   } catch (error) {
     work.signal.throwIfAborted();

@@ -11,6 +11,8 @@ import { unlessMissing } from '../base/files.ts';
 import { type Access, accessTo, sftpCommandOption, sshCommand } from './credentials.ts';
 import type { ResticHost } from './restic-host.ts';
 
+const S3_LOGIN = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY', 'AWS_SESSION_TOKEN', 'AWS_DEFAULT_REGION'];
+
 /** The system's CA bundle on NixOS and Debian. */
 const SYSTEM_AUTHORITIES = '/etc/ssl/certs/ca-certificates.crt';
 
@@ -68,7 +70,10 @@ export async function copyAccess(from: TargetSettings, to: TargetSettings, host:
   const source = await accessTo(from, host.name);
   const target = await accessTo(to, host.name);
   const both = [from, to];
-  if (both.every(({ repository }) => repository.startsWith('s3:')) && from.credentialsFile !== to.credentialsFile)
+  if (
+    both.every(({ repository }) => repository.startsWith('s3:')) &&
+    S3_LOGIN.some((name) => source.env[name] !== target.env[name])
+  )
     throw new N3xError(
       'N3X_REFUSED',
       'restic cannot copy between S3 targets with different credentials: use one credentials file',

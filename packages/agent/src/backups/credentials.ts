@@ -4,7 +4,7 @@
  */
 
 import { N3xError } from '@n3x/core/base/errors';
-import { sftpLogin, type TargetSettings } from '@n3x/core/model/backup/backup-target';
+import { sftpLogin, TARGET_PARTS, type TargetPart, type TargetSettings } from '@n3x/core/model/backup/backup-target';
 import { open, stat } from '../base/disk.ts';
 import { childEnvironment } from '../base/exec.ts';
 import { readSmallText } from '../base/small-file.ts';
@@ -17,6 +17,13 @@ const IS_SECRET_VARIABLE: Readonly<Record<string, boolean>> = {
   AWS_DEFAULT_REGION: false,
   RESTIC_REST_USERNAME: false,
   RESTIC_REST_PASSWORD: true,
+};
+const FILE_NAMES: Readonly<Record<TargetPart, string>> = {
+  key: 'key file',
+  credentials: 'credentials file',
+  ca: 'CA file',
+  sshKey: 'ssh key',
+  knownHosts: 'file of known hosts',
 };
 /** Largest key or credentials file, in bytes. */
 const FILE_BYTES_MAX = 1_048_576;
@@ -39,17 +46,27 @@ async function checkFile(what: string, path: string, host: string): Promise<void
   throw new N3xError('N3X_REFUSED', `the ${what} ${path} ${problem} on host ${host}: put it on every host`);
 }
 
-async function readVariables(path: string, host: string): Promise<Record<string, string>> {
+/** Rejects with `N3X_REFUSED` unless this host can read the files of a target, apart from those of the parts in `except`. */
+export async function checkTargetFiles(
+  settings: TargetSettings,
+  host: string,
+  except: readonly TargetPart[] = [],
+): Promise<void> {
+  for (const part of TARGET_PARTS) {
+    const path = settings[`${part}File`];
+    if (path !== undefined && !except.includes(part)) await checkFile(FILE_NAMES[part], path, host);
+  }
+}
+
+/** Parses a credentials file. Throws `N3X_REFUSED`, with `where` as the name of the file. */
+export function parseVariables(text: string, where: string): Record<string, string> {
   const variables: Record<string, string> = {};
-  for (const [at, line] of (await readSmallText(path)).split('\n').entries()) {
+  for (const [at, line] of text.split('\n').entries()) {
     if (/^\s*(?:#|$)/.test(line)) continue;
     const [, name = '', , value = ''] = /^(?:export )?(\w+)=(["']?)(\P{Cc}*)\2$/u.exec(line.trim()) ?? [];
     if (!Object.hasOwn(IS_SECRET_VARIABLE, name)) {
       const names = Object.keys(IS_SECRET_VARIABLE).join(', ');
-      throw new N3xError(
-        'N3X_REFUSED',
-        `line ${at + 1} of ${path} on host ${host} must be NAME=VALUE, with one of ${names}`,
-      );
+      throw new N3xError('N3X_REFUSED', `line ${at + 1} of ${where} must be NAME=VALUE, with one of ${names}`);
     }
     variables[name] = value;
   }
@@ -91,18 +108,17 @@ export function sftpCommandOption(settings: TargetSettings): string[] {
  */
 export async function accessTo(settings: TargetSettings, host: string): Promise<Access> {
   const { repository, keyFile, credentialsFile, caFile } = settings;
-  const files = {
-    'key file': keyFile,
-    'credentials file': credentialsFile,
-    'CA file': caFile,
-    'ssh key': settings.sshKeyFile,
-    'file of known hosts': settings.knownHostsFile,
-  };
-  for (const [what, path] of Object.entries(files)) if (path !== undefined) await checkFile(what, path, host);
-  const variables = credentialsFile === undefined ? {} : await readVariables(credentialsFile, host);
+  await checkTargetFiles(settings, host);
+  const variables =
+    credentialsFile === undefined
+      ? {}
+      : parseVariables(await readSmallText(credentialsFile), `${credentialsFile} on host ${host}`);
   // Without these keys, restic would ask a cloud's metadata service for the machine's credentials.
   if (repository.startsWith('s3:') && !(variables['AWS_ACCESS_KEY_ID'] && variables['AWS_SECRET_ACCESS_KEY'])) {
-    throw new N3xError('N3X_REFUSED', 'S3 needs a --credentials-file with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
+    throw new N3xError(
+      'N3X_REFUSED',
+      'S3 needs --credentials, a file with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+    );
   }
   // restic reads these two variables only since 0.16.1. Every version takes them in the URL.
   const { RESTIC_REST_USERNAME: user, RESTIC_REST_PASSWORD: password = '' } = variables;

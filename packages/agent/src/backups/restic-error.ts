@@ -1,10 +1,9 @@
 /** The error class for failures of a backup target, with the messages that users see. */
 import { N3xError } from '@n3x/core/base/errors';
-import type { BackupTarget } from '@n3x/core/model/backup/backup-target';
+import type { Target } from './keys/target.ts';
 import type { Diagnosis, ResticProblem, Retry } from './restic-words.ts';
 
-/** The parts of a target that the driver needs. */
-export type Target = Pick<BackupTarget, 'name' | 'settings'>;
+export type { Target };
 
 /** What is known of a failure: its kind (`problem`) and the program's own message (`said`). */
 type FailureFacts = Pick<Diagnosis, 'problem' | 'said'> &
@@ -14,6 +13,8 @@ function messageOf({ name, settings }: Target, host: string, { problem, said }: 
   const { keyFile, repository } = settings;
   switch (problem) {
     case 'key':
+      if (keyFile === undefined)
+        return `the key does not open backup target ${name}: give the current password of its repository with --key`;
       return `the key in ${keyFile} on host ${host} does not open backup target ${name}: use the current password of its repository`;
     case 'missing':
       return `host ${host} finds no repository at ${repository} for backup target ${name}: check that its disk is mounted and its server has it`;

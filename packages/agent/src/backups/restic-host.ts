@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
+import type { KeyFiles } from './keys/key-files.ts';
 import { LockWatch } from './locks.ts';
 import { OwnRuns } from './own-runs.ts';
 
@@ -29,6 +30,8 @@ export interface ResticHost {
   /** The restic processes that this host has started, which tell its own locks from those of others. */
   readonly runs: OwnRuns;
   readonly locks: LockWatch;
+  /** Absent on a host without a cluster, which can only use files. */
+  readonly keyFiles?: KeyFiles;
 }
 
 /** The `directory` of the host with this data directory. */

@@ -46,6 +46,11 @@ export class Restic {
     return new Restic(this.target, this.host, AbortSignal.any([this.#signal, signal]));
   }
 
+  /** Returns a handle with the same signal, which opens a repository with other settings or values. */
+  on(target: Target): Restic {
+    return new Restic(target, this.host, this.#signal);
+  }
+
   /**
    * Runs a command and returns its output. If the repository is locked, it removes dead locks (those that their process
    * has left behind), and waits a limited time for all others.
@@ -105,10 +110,18 @@ export class Restic {
 
   /** The files of the repository, for the few things that restic has no command for. */
   async files(): Promise<RepositoryFiles> {
-    // Stand-ins are key and credential files from `cluster restore`, which this host uses in place of the target's own.
-    const target = await withStandIns(this.host.directory, this.target);
+    const { usable: target } = await this.#resolve();
     const access = await accessTo(target.settings, this.host.name);
     return filesOf({ target, host: this.host, access, signal: this.#signal });
+  }
+
+  /** Returns the target as messages name it, and as this host opens it: with a file for each part. */
+  async #resolve(): Promise<{ named: Target; usable: Target }> {
+    const { directory, keyFiles } = this.host;
+    const current = keyFiles?.current(this.target) ?? this.target;
+    // Stand-ins are key and credential files from `cluster restore`, which this host uses in place of the target's own.
+    const named = await withStandIns(directory, current);
+    return { named, usable: (await keyFiles?.withFiles(named, this.#signal)) ?? named };
   }
 
   /** Runs optional work on the repository's files. A failure is logged as `event`, and gives undefined. */
@@ -162,10 +175,10 @@ export class Restic {
 
   async #runOnce(args: readonly string[], { from, ...run }: Run): Promise<RunResult> {
     const { host } = this;
-    const target = await withStandIns(host.directory, this.target);
+    const { named: target, usable } = await this.#resolve();
     const access = await (from
-      ? copyAccess((await withStandIns(host.directory, from.target)).settings, target.settings, host)
-      : accessTo(target.settings, host.name));
+      ? copyAccess((await from.#resolve()).usable.settings, usable.settings, host)
+      : accessTo(usable.settings, host.name));
     this.#signal.throwIfAborted();
     const repositories = [this, from].flatMap((one) => one?.target.settings.repository ?? []);
     const isFull = (signal: AbortSignal): Promise<boolean> => new Restic(this.target, host, signal).#isFull();

@@ -36,7 +36,7 @@ t.test('credentials reach restic only through its environment', async (t) => {
   await writeFile(credentialsFile, '# REST\nRESTIC_REST_USERNAME=me\nRESTIC_REST_PASSWORD="a/b"\n');
   const { options, env, secrets } = await accessTo(settings, 'n1');
   t.same([options, env['RESTIC_REPOSITORY'], secrets], [[], 'rest:http://me:a%2Fb@vault/', ['a/b', 'a%2Fb']]);
-  await t.rejects(accessTo({ ...settings, repository: 's3:vault/b' }, 'n1'), /S3 needs a --credentials-file/);
+  await t.rejects(accessTo({ ...settings, repository: 's3:vault/b' }, 'n1'), /S3 needs --credentials/);
   await writeFile(credentialsFile, 'LD_PRELOAD=hunter2\n');
   await t.rejects(accessTo(settings, 'n1'), { message: /^line 1 of (?!.*hunter2)/ });
 });

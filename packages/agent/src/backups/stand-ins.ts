@@ -17,25 +17,43 @@ const FILE = 'stand-ins.json';
 
 /**
  * The stored record: `own` has the target's settings in the cluster, and `given` those with the stand-ins. It applies
- * only while the target's settings equal `own`, so `backup target set` ends it.
+ * only while the target's settings equal `own`, so `backup target set` ends it. `secret` has the parts that the target
+ * keeps itself. The record also ends when the target gets another such secret.
  */
-const recordSchema = z.object({ name: z.string(), own: targetSettingsSchema, given: targetSettingsSchema });
+const recordSchema = z.object({
+  name: z.string(),
+  own: targetSettingsSchema,
+  given: targetSettingsSchema,
+  secret: z.string().optional(),
+});
+export type StandIns = z.infer<typeof recordSchema>;
+
+function ownSecret({ keys }: Target): string | undefined {
+  return keys?.own.length ? keys.secret : undefined;
+}
 
 /** Stores the settings with which this host has opened a target. `directory` is the host's restic directory. */
-export async function keepStandIns(
-  directory: string,
-  { name, settings }: Target,
-  given: TargetSettings,
-): Promise<void> {
+export async function keepStandIns(directory: string, target: Target, given: TargetSettings): Promise<void> {
+  const record: StandIns = { name: target.name, own: target.settings, given, secret: ownSecret(target) };
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  await writeFileAtomically(join(directory, FILE), `${JSON.stringify({ name, own: settings, given })}\n`, 0o600);
+  await writeFileAtomically(join(directory, FILE), `${JSON.stringify(record)}\n`, 0o600);
+}
+
+export async function readStandIns(directory: string): Promise<StandIns | undefined> {
+  return recordSchema.safeParse(parseJson((await readIfThere(join(directory, FILE))) ?? '')).data;
+}
+
+/** Whether a record still applies to this target. */
+export function appliesTo(record: StandIns, target: Target): boolean {
+  return record.name === target.name && same(record.own, target.settings) && record.secret === ownSecret(target);
 }
 
 /** Returns the target with its files replaced by this host's stand-ins, if it has any. */
 export async function withStandIns(directory: string, target: Target): Promise<Target> {
   const { name, settings } = target;
-  const record = recordSchema.safeParse(parseJson((await readIfThere(join(directory, FILE))) ?? '')).data;
-  if (record?.name !== name || !same(record.own, settings)) return target;
+  if (target.values !== undefined) return target;
+  const record = await readStandIns(directory);
+  if (record === undefined || !appliesTo(record, target)) return target;
   const mixed = { ...settings };
   let allFilesExist = true;
   for (const field of TARGET_FILES) {
@@ -45,5 +63,5 @@ export async function withStandIns(directory: string, target: Target): Promise<T
     else allFilesExist = false;
   }
   // If all stand-ins exist, use exactly the given settings. The user may have needed fewer files than the target names.
-  return { name, settings: allFilesExist ? record.given : mixed };
+  return allFilesExist ? { name, settings: record.given } : { ...target, settings: mixed };
 }

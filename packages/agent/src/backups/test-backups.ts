@@ -1,4 +1,5 @@
 /** Samples for tests of backups. */
+
 import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Manifest } from '@n3x/core/model/backup/backup-job';
@@ -7,13 +8,22 @@ import { Clients } from '../base/clients.ts';
 import { exec } from '../base/exec.ts';
 import { DirectoryPool } from '../drivers/storage/pools/directory-pool.ts';
 import type { PooledImage } from '../drivers/storage/pools/snapshot-images.ts';
+import { KeyFiles, type KeyFilesOptions } from './keys/key-files.ts';
 import type { Image } from './pieces.ts';
 import { Restic } from './restic.ts';
 import { resticHost } from './restic-host.ts';
 
 /** The backups of a host that tests keep in memory. It runs the real restic with a cache in `directory`, and does no jobs. */
-export function testBackups(directory: () => string) {
-  const host = () => resticHost('n1', join(directory(), 'restic'), { log: () => undefined });
+export function testBackups(
+  directory: () => string,
+  keys?: Pick<KeyFilesOptions, 'state' | 'open'> & { hostId(): number },
+) {
+  const journal = { log: () => undefined };
+  let keyFiles: KeyFiles | undefined;
+  const host = () => {
+    keyFiles ??= keys && new KeyFiles({ ...keys, hostId: keys.hostId(), runDir: directory(), journal });
+    return { ...resticHost('n1', join(directory(), 'restic'), journal), ...(keyFiles && { keyFiles }) };
+  };
   return {
     clients: new Clients(() => true),
     restic: (target: Restic['target'], signal: AbortSignal) => new Restic(target, host(), signal),

@@ -65,6 +65,7 @@ import { Contacts } from './contacts.ts';
 import { trackCommandFormat } from './data-format.ts';
 import { acceptJoin, hasSuperseded } from './joining.ts';
 import type { Journal } from './journal.ts';
+import { KeyKeeper } from './key-keeper.ts';
 import { LoopShell } from './loop-shell.ts';
 import { createBootServer } from './netboot.ts';
 import { Processes } from './processes.ts';
@@ -123,6 +124,7 @@ export class Member {
   readonly history: UsageHistory;
   readonly #joins: JoinServer;
   readonly #rekeying: Rekeying;
+  readonly #keyKeeper: KeyKeeper;
   readonly #losses: LossRecorder;
   /** Wraps the store, and writes the applied changes to the audit log. */
   readonly #auditRecorder: ChangeRecorder;
@@ -170,6 +172,8 @@ export class Member {
     this.backups = new BackupDriver({
       name: config.name,
       dataDir: config.dataDir,
+      runDir: dirname(config.api.socket),
+      openSecret: async (secret) => (await this.secrets.keyring()).open(secret),
       membership,
       journal,
       loop: () => this.shell,
@@ -297,6 +301,13 @@ export class Member {
       handle: (request, peerId) => components.audit.noteJoin(request.name, acceptJoin(this.shell, request, peerId)),
     });
     this.#losses = new LossRecorder({ hostId: membership.hostId, shell: this.shell, journal });
+    this.#keyKeeper = new KeyKeeper({
+      hostId: membership.hostId,
+      shell: this.shell,
+      backups: this.backups,
+      journal,
+      keyring: () => this.secrets.keyring(),
+    });
     this.#rekeying = new Rekeying({
       hostId: membership.hostId,
       shell: this.shell,
@@ -390,6 +401,7 @@ export class Member {
     member.#volumeStreams.prepare();
     member.#rekeying.start();
     member.history.start();
+    await member.#keyKeeper.start();
     return member;
   }
 
@@ -525,6 +537,7 @@ export class Member {
     await this.#follows.stop();
     await this.history.stop();
     await this.netboot?.stop();
+    await this.#keyKeeper.stop();
     await this.backups.stop();
     await this.files.stop();
     await this.#rekeying.stop();

@@ -37,7 +37,7 @@ async function secretProgress({ shell, membership, secrets }: Member, name: stri
   const { state } = shell;
   const secret = state.table('secret').get(name);
   const host = state.host(membership.hostId);
-  if (secret === undefined || host === undefined || !isForHost(secret, host.name)) {
+  if (secret === undefined || host === undefined || !isForHost(secret, host)) {
     return (await driver.hasFile(name)) ? unfinished('it is removing the file', driver.problem(name)) : DONE;
   }
   if (driver.isWritten(secret)) return DONE;

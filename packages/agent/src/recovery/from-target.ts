@@ -12,16 +12,20 @@ import { chooseState, statesText } from '@n3x/core/machine/backup/saved-states';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import type { Listing, SavedState } from '@n3x/core/model/backup/stored-backup';
 import { shortId } from '@n3x/core/model/backup/vm-backups';
+import { isTargetSecret, type Secret } from '@n3x/core/model/secret/secret';
 import { leavesDataBehind } from '@n3x/core/model/volume/vm-data';
 import { departureNotes } from '@n3x/core/notes/host';
 import { type NewHost, type Renewed, renew } from '@n3x/core/recovery/renew';
 import { noteOn } from '@n3x/core/recovery/total-loss';
 import { listStored } from '../backups/catalog.ts';
-import { STATE_FILE, secretsKeyOf } from '../backups/cluster-state.ts';
+import { masterKeyOf, STATE_FILE, secretsKey } from '../backups/cluster-state.ts';
+import { decodeKeys } from '../backups/keys/stored-keys.ts';
 import { Restic } from '../backups/restic.ts';
 import { hasProblem } from '../backups/restic-error.ts';
 import type { ResticHost } from '../backups/restic-host.ts';
 import { keepStandIns } from '../backups/stand-ins.ts';
+import { readFile } from '../base/disk.ts';
+import { type OpeningKey, unseal, unwrap } from '../secrets/cipher.ts';
 import { type LoadedBackup, readBackup } from './backup-source.ts';
 import { checkFormat, type RestoreOptions, restoreWarnings, vmsWithoutData } from './restore.ts';
 import { rescueSecrets } from './secrets.ts';
@@ -107,6 +111,51 @@ async function refuseIfAlive({ identity }: RestoringHost, state: ClusterState): 
   throw new N3xError('N3X_REFUSED', message);
 }
 
+function isReaderIn(state: ClusterState, { recipient }: OpeningKey): boolean {
+  return [...state.table('backuptarget').all()].some((target) => target.recipient === recipient);
+}
+
+/** The former keys of the target that `key` opens the secrets for, as a state remembers them. */
+async function formerKeys(state: ClusterState, key: OpeningKey): Promise<readonly Buffer[]> {
+  const target = [...state.table('backuptarget').all()].find(({ recipient }) => recipient === key.recipient);
+  const secret = state.table('secret').get(target?.keys?.secret);
+  const dataKey = secret && (await unwrap(secret, [key]));
+  return secret === undefined || dataKey === undefined ? [] : decodeKeys(unseal(secret, dataKey)).former;
+}
+
+/**
+ * Returns the keys that may open the secrets of a state. A state from before a rotation needs a former key of its target,
+ * which the newest states have.
+ */
+async function openingKeys(
+  restic: Restic,
+  password: Buffer,
+  state: ClusterState,
+  saved: readonly SavedState[],
+): Promise<[OpeningKey, ...OpeningKey[]]> {
+  const master = await masterKeyOf(restic);
+  const keys: [OpeningKey, ...OpeningKey[]] = [await secretsKey(master), await secretsKey(master, password)];
+  const isOpened = ({ wraps }: Secret): boolean =>
+    wraps.every(({ target }) => target === undefined) ||
+    wraps.some(({ recipient }) => keys.some((key) => key.recipient === recipient));
+  if ([...state.table('secret').all()].every(isOpened)) return keys;
+  const id = state.cluster?.id;
+  const later = saved.filter((one) => [one, ...one.formerly].some(({ clusterId }) => clusterId === id));
+  for (const ofCluster of Map.groupBy(later, ({ clusterId }) => clusterId).values()) {
+    const newest = ofCluster.reduce((a, b) => (b.index > a.index ? b : a));
+    // A damaged state may be the reason to restore an earlier one. A note then names the secrets that stay locked.
+    const loaded = await readSavedState(restic, newest, []).catch((error: unknown) => {
+      if (error instanceof N3xError) return undefined;
+      throw error;
+    });
+    if (loaded === undefined) continue;
+    const newer = ClusterState.fromRecords(loaded.header.index, loaded.records);
+    for (const key of keys.slice(0, 2))
+      for (const former of await formerKeys(newer, key)) keys.push(await secretsKey(master, former));
+  }
+  return keys;
+}
+
 /** Plans the restore, without changing anything. Rejects with `N3xError`, or with the reason of the signal. */
 export async function planRestore(
   restoringHost: RestoringHost,
@@ -125,8 +174,10 @@ export async function planRestore(
   checkFormat(`state ${shortId(saved.id)}`, header.commandFormat, header.n3xVersion);
   const state = ClusterState.fromRecords(header.index, records);
   await refuseIfAlive(restoringHost, state);
-  const key = await secretsKeyOf(restic);
-  const secrets = await rescueSecrets(state, config.dataDir, key);
+  const keys = await openingKeys(restic, await readFile(settings.keyFile), state, listing.states ?? []);
+  const key = keys.find((one) => isReaderIn(state, one)) ?? keys[0];
+  const secrets = await rescueSecrets(state, config.dataDir, keys);
+  const lostSecrets = secrets?.lost.filter((name) => !isTargetSecret(name)) ?? [];
   const keepsPlace = hasData && state.hostByName(host.name) !== undefined;
   const warnings = restoreWarnings(state, header);
   const lostHostSettings = [...state.hosts()]
@@ -156,13 +207,13 @@ export async function planRestore(
     },
   });
   const target = state.cluster?.recoveries?.at(-1)?.target ?? '';
-  const sourceTarget = { name: target, settings: state.table('backuptarget').get(target)?.settings ?? settings };
+  const sourceTarget = state.table('backuptarget').get(target) ?? { name: target, settings };
   const notes = [
     ...renewed.notes,
     ...lostHostSettings,
     ...warnings,
     ...noteOn(
-      secrets?.lost ?? [],
+      lostSecrets,
       (names) =>
         `the key does not open the secrets ${names}, so their VMs do not start: give the recovery key to \`n3xctl secret unlock\`, or set them again`,
     ),
@@ -170,11 +221,11 @@ export async function planRestore(
     ...successorNotes(state, listing, saved),
     ...scheduleNotes(state, target),
     ...filesNotes(target, formerTargets.get(target), sourceTarget.settings),
-    ...standInNotes(state, sourceTarget, settings, secrets?.lost ?? []),
+    ...standInNotes(state, sourceTarget, settings, lostSecrets),
     ...(hasData ? ['data on the disks of this host stays: `n3xctl host orphans` lists what the state lacks'] : []),
     ...(request.dryRun && others.length > 0 ? [`--state chooses another state: ${statesText(others)}`] : []),
   ];
-  const from = { id: saved.id, atMs: header.madeAtMs, vms: state.vmCount, secrets: secrets?.rescued.keys.size ?? 0 };
+  const from = { id: saved.id, atMs: header.madeAtMs, vms: state.vmCount, secrets: secrets?.count ?? 0 };
   const view = { clusterName: header.clusterName, target, state: from, notes };
   const keep = async (): Promise<void> => {
     await secrets?.keep();

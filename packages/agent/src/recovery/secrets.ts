@@ -8,17 +8,23 @@ import { N3xError } from '@n3x/core/base/errors';
 import { canOpen } from '@n3x/core/machine/secret/readers';
 import type { RescuedSecrets } from '@n3x/core/machine/secret/wraps';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { NO_HOST_ID, readerOf, type Secret } from '@n3x/core/model/secret/secret';
+import { isTargetSecret, NO_HOST_ID, readerOf, type Secret } from '@n3x/core/model/secret/secret';
 import { readSmallText } from '../base/small-file.ts';
 import { type AgeKey, newKey, type OpeningKey, parseKeys, unwrap, wrap } from '../secrets/cipher.ts';
 import { readSealKeys, writeSealKeys } from '../secrets/seal-keys.ts';
 
-function lostText(lost: readonly Secret[]): string {
+function shownName({ name, keyOf }: Secret): string {
+  return isTargetSecret(name) ? `the keys of backup target ${keyOf}` : name;
+}
+
+function lostText(all: readonly Secret[]): string {
+  // A secret of a target without `keyOf` can be made again.
+  const lost = all.filter(({ name, keyOf }) => !isTargetSecret(name) || keyOf !== undefined);
   if (lost.length === 0) return '';
   // Whether the recovery key can open one of them: it has a wrap, an encrypted copy of its data key, for that reader.
   const opensWithRecoveryKey = lost.some(({ wraps }) => wraps.some((wrap) => readerOf(wrap) === NO_HOST_ID));
   const byKey = opensWithRecoveryKey ? 'you give the recovery key to "n3xctl secret unlock", or ' : '';
-  return `Secrets that are lost, because this host cannot read them: ${lost.map(({ name }) => name).join(', ')}
+  return `Secrets that are lost, because this host cannot read them: ${lost.map(shownName).join(', ')}
   Their VMs do not start. They come back if ${byKey}a former server joins with its data. Otherwise set them again.\n`;
 }
 
@@ -47,6 +53,8 @@ export interface Rescue {
   readonly rescued: RescuedSecrets;
   /** The names of the secrets that could not be opened. */
   readonly lost: readonly string[];
+  /** The number of the projects' secrets that were opened. */
+  readonly count: number;
   /** The summary for the user. */
   readonly text: string;
   /** Stores the host's seal key, if it is new. Nothing is written until this is called. */
@@ -54,13 +62,13 @@ export interface Rescue {
 }
 
 /**
- * Opens the secrets of a backup with the host's own keys, and with a target's key or the file of the recovery key.
+ * Opens the secrets of a backup with the host's own keys, and with a target's keys or the file of the recovery key.
  * Undefined when the backup has no secrets. Throws `N3X_INVALID` for a wrong key.
  */
 export async function rescueSecrets(
   state: ClusterState,
   dataDir: string,
-  given: OpeningKey | string | undefined,
+  given: readonly OpeningKey[] | string | undefined,
 ): Promise<Rescue | undefined> {
   const secrets = [...state.table('secret').all()];
   if (secrets.length === 0) return undefined;
@@ -79,10 +87,13 @@ export async function rescueSecrets(
     wrappedKeys.set(secret.name, key);
   }
   const lost = secrets.filter(({ name }) => !wrappedKeys.has(name));
+  const ofProjects = secrets.filter(({ name }) => !isTargetSecret(name));
+  const count = ofProjects.filter(({ name }) => wrappedKeys.has(name)).length;
   return {
+    count,
     rescued: { recipient: ownKey.recipient, keys: wrappedKeys },
     lost: lost.map(({ name }) => name),
-    text: `Secrets: ${wrappedKeys.size} of ${secrets.length} are restored.\n${lostText(lost)}`,
+    text: `Secrets: ${count} of ${ofProjects.length} are restored.\n${lostText(lost)}`,
     keep: async () => {
       if (sealKeys.length === 0) await writeSealKeys(dataDir, [ownKey]);
     },

@@ -2,7 +2,7 @@
  * The cryptography of secrets. Each value is encrypted with its own data key, by AES-256-GCM. A wrap is that data key
  * encrypted with age for one recipient (public key).
  */
-import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, subtle, type webcrypto } from 'node:crypto';
+import { createCipheriv, createDecipheriv, hkdfSync, randomBytes, scrypt, subtle, type webcrypto } from 'node:crypto';
 import { N3xError } from '@n3x/core/base/errors';
 import { recipientSchema, type Secret, type Wrap } from '@n3x/core/model/secret/secret';
 
@@ -80,6 +80,19 @@ export async function derivedKey(master: Uint8Array): Promise<OpeningKey> {
   const pkcs8 = Buffer.concat([Buffer.from('302e020100300506032b656e04220420', 'hex'), scalar]);
   const identity = await subtle.importKey('pkcs8', pkcs8, 'X25519', false, ['deriveBits']);
   return { identity, recipient: await (await age()).identityToRecipient(identity) };
+}
+
+/**
+ * Stretches the key of a backup target into 32 bytes for `purpose`, so that they are no help in guessing a weak key.
+ * `master` is the master key of its repository. Stored secrets depend on this derivation, so it must never change.
+ */
+export function stretchedKey(key: Uint8Array, master: Uint8Array, purpose: 'secrets' | 'agents'): Promise<Buffer> {
+  const salt = Buffer.concat([Buffer.from(`n3x key of a backup target 1 ${purpose} `), master]);
+  return new Promise((resolve, reject) =>
+    scrypt(key, salt, 32, { N: 32_768, r: 8, p: 1, maxmem: 2 ** 26 }, (error, bytes) =>
+      error === null ? resolve(bytes) : reject(error),
+    ),
+  );
 }
 
 /** Wraps a data key. Undefined when the recipient is not a valid one. */

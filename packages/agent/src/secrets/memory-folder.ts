@@ -80,12 +80,16 @@ export class MemoryFolder {
   }
 }
 
-/** The folders of a host: the files for itself, and one disk per VM. */
-export type ValueFolders = Readonly<Record<'files' | 'disks', MemoryFolder>>;
+/** The folders of a host: the files for itself, one disk per VM, and the keys and logins that restic is using. */
+export type ValueFolders = Readonly<Record<'files' | 'disks' | 'targets', MemoryFolder>>;
 
 /** The folders of the host whose socket is in `runDir`. */
 export function valueFolders(runDir: string): ValueFolders {
-  return { files: new MemoryFolder(join(runDir, 'secrets')), disks: new MemoryFolder(join(runDir, 'vm-secrets')) };
+  return {
+    files: new MemoryFolder(join(runDir, 'secrets')),
+    disks: new MemoryFolder(join(runDir, 'vm-secrets')),
+    targets: new MemoryFolder(join(runDir, 'backup-keys')),
+  };
 }
 
 /** Removes all plain values of a host. Deleting `runDir` is not enough, because they may be in shared memory. */

@@ -1,6 +1,8 @@
 /** Schedules and jobs of backups in the form for clients. */
-import type { JobView, ScheduleView } from '@n3x/core/api/vm-backup-routes';
+
+import type { JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
 import { selects } from '@n3x/core/machine/backup/due';
+import { secretsOfTarget } from '@n3x/core/machine/backup/keys';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { jobInTheWay } from '@n3x/core/machine/backup/turns';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
@@ -9,6 +11,7 @@ import { taskStatuses } from '@n3x/core/machine/warning/backup-maintenance';
 import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
 import { slotsAround } from '@n3x/core/model/backup/backup-slots';
+import type { BackupTarget } from '@n3x/core/model/backup/backup-target';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 
 /** A schedule with its VMs, and its next time after the wall clock `nowMs`. */
@@ -37,4 +40,10 @@ export function jobView(
   const blocker = job.state === 'waiting' ? jobInTheWay(state, stored, activeJobs(state)) : undefined;
   if (blocker === undefined) return job;
   return { ...job, waitsFor: { type: blocker.type, ...(mayName(blocker.name) && { name: blocker.name }) } };
+}
+
+/** A target as clients see it. */
+export function targetView(state: ClusterState, target: BackupTarget): TargetView {
+  const exposedBy = [...new Set(secretsOfTarget(state, target).flatMap((one) => one.exposedBy))];
+  return exposedBy.length > 0 && target.keys?.own.length ? { ...target, exposedBy } : target;
 }

@@ -3,7 +3,7 @@
  */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ClusterObject } from '@n3x/core/model/object';
-import { jobView, scheduleView } from './backup-view.ts';
+import { jobView, scheduleView, targetView } from './backup-view.ts';
 import { deviceView } from './device-view.ts';
 import { followView } from './follow-view.ts';
 import { imageView } from './image-view.ts';
@@ -31,7 +31,7 @@ const VIEWS: { readonly [Kind in keyof ObjectsByKind]: View<ObjectsByKind[Kind]>
   image: imageView,
   backup: (state, job) => jobView(state, job),
   backupschedule: scheduleView,
-  backuptarget: AS_STORED,
+  backuptarget: targetView,
   channel: (_state, channel) => channelView(channel),
   device: deviceView,
   follow: followView,

@@ -16,14 +16,22 @@ import { printable } from '../sdk/texts/printable.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
+function keyText({ settings, keys }: TargetView): string {
+  if (settings === undefined) return '(hidden)';
+  return `${settings.keyFile ?? 'own'}${keys?.retiring ? ', rotating' : ''}`;
+}
+
 export function targetTable(targets: readonly TargetView[], _: Paint, nowMs: number, wide: boolean): string {
   const columns: Column<TargetView>[] = [
     { head: 'NAME', cell: ({ name }) => name },
     { head: 'REPOSITORY', cell: ({ settings }) => printable(settings?.repository ?? '(hidden)') },
-    { head: 'KEY FILE', cell: ({ settings }) => settings?.keyFile ?? '(hidden)', wide: true },
+    { head: 'KEY', cell: keyText, wide: true },
     {
       head: 'CREDENTIALS',
-      cell: ({ settings }) => settings?.credentialsFile ?? settings?.sshKeyFile ?? '-',
+      cell: ({ settings, keys }) =>
+        settings?.credentialsFile ??
+        settings?.sshKeyFile ??
+        (keys?.own.some((part) => part === 'credentials' || part === 'sshKey') ? 'own' : '-'),
       wide: true,
     },
     { head: 'AGE', cell: ({ createdAtMs }) => formatAge(createdAtMs, nowMs) },

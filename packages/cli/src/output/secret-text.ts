@@ -30,11 +30,16 @@ export function secretTable(items: readonly SecretView[], paint: Paint, nowMs: n
   return renderTable(columns, items, wide);
 }
 
+/** How to replace the value of an exposed secret. */
+export function exposedAdvice({ name, advice }: SecretView): string {
+  return advice ?? `give a new value to \`n3xctl secret rotate ${name}\``;
+}
+
 /** Everything about a secret but its value. */
 export function secretDetails(secret: SecretView, paint: Paint, nowMs: number): string {
   const advice = {
     ready: '',
-    exposed: `: replace it with "n3xctl secret rotate ${secret.name}"`,
+    exposed: `: ${exposedAdvice(secret)}`,
     locked: ': use "n3xctl secret unlock", or set it again',
   };
   return renderFields([
@@ -44,6 +49,7 @@ export function secretDetails(secret: SecretView, paint: Paint, nowMs: number): 
     ['Follow', secret.follow],
     ['VMs', secret.vms.join(', ')],
     ['File on', hostsText(secret.hosts)],
+    ['Admins only', secret.clusterUse ?? ''],
     ['Readers', secret.readers.join(', ')],
     ['Recoverable', recoveryKeysOf(secret).length > 0 ? `yes, with ${recoveryKeysOf(secret).join(' or ')}` : 'no'],
   ]);

@@ -2,6 +2,7 @@
  * Computes the needs (required permissions) of a request: one for the action of its route, and more for everything that
  * its command does.
  */
+
 import type { Access } from '../api/route.ts';
 import { type OperationId, ROUTES } from '../api/routes.ts';
 import { pastedWord } from '../base/shell-word.ts';
@@ -40,6 +41,7 @@ import { type Reference, snapshotNeed, vmVolumeNeed, volumeNeed } from './data-n
 import type { Need, Principal } from './decide.ts';
 import { whyPortPrivileged } from './page-address.ts';
 import { whyMacPrivileged, whyPrivileged, whyTrunkPrivileged } from './privileged.ts';
+import { specSecretNeeds } from './secret-needs.ts';
 
 /** For each step of an apply (`n3xctl apply`), the route that makes the same change. */
 const STEP_ROUTES = {
@@ -127,10 +129,10 @@ export function routeReference(path: string, { params, query }: RouteInput): Ref
 }
 
 /**
- * Returns the extra needs of a VM or set with this spec: for privileged settings, for user networking, and for
- * attaching existing volumes.
+ * Returns the extra needs of a VM or set with this spec: for privileged settings, for user networking, for the
+ * cluster's own secrets, and for attaching existing volumes. `before` is the present spec in an update.
  */
-export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need[] {
+export function specNeeds(state: ClusterState, name: string, spec: VmSpec, before?: VmSpec): Need[] {
   const project = projectOf(name);
   const because =
     whyTrunkPrivileged(state, spec) ??
@@ -144,6 +146,7 @@ export function specNeeds(state: ClusterState, name: string, spec: VmSpec): Need
     ...(hasUserNetworking
       ? [{ action: USER_NETWORKING, project, name, because: 'Choose another network with --net' }]
       : []),
+    ...specSecretNeeds(state, name, spec, before),
     ...volumesToAttach.map((uid) => volumeNeed(state, 'volume.attach', uid)),
   ];
 }
@@ -207,6 +210,11 @@ export function itemNeeds(state: ClusterState, collection: string, item: Item): 
   return [...routes.map((id) => ({ action: actionName(ROUTES[id].access), name, project })), ...volumeChangeNeeds];
 }
 
+function currentTemplate(state: ClusterState, name: string): VmSpec | undefined {
+  const set = state.table('vmset').get(name);
+  return set?.revisions.find(({ number }) => number === set.current)?.template;
+}
+
 /** Returns the need for an action on a VM, or on an object of that VM. */
 function vmNeed(action: string, name: string, because?: string): Need {
   return { action, name, project: projectOf(name), ...(because === undefined ? {} : { because }) };
@@ -223,12 +231,14 @@ function restartNeeds(name: string | undefined): Need[] {
 export function contentNeeds(state: ClusterState, action: string, command: Command): Need[] {
   switch (command.type) {
     case 'vmCreate':
-    case 'vmUpdate':
     case 'vmAdopt':
       return specNeeds(state, command.name, command.spec);
+    case 'vmUpdate':
+      return specNeeds(state, command.name, command.spec, state.vm(command.name)?.spec);
     case 'vmSetCreate':
-    case 'vmSetUpdate':
       return specNeeds(state, command.name, command.template);
+    case 'vmSetUpdate':
+      return specNeeds(state, command.name, command.template, currentTemplate(state, command.name));
     case 'vmRollback':
       return rollbackSpecs(state, command.name, command.to).flatMap((spec) => rollbackNeeds(state, command.name, spec));
     case 'vmSetRollback':

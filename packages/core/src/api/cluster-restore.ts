@@ -1,11 +1,11 @@
 /** The request and the answer of `POST /v1/cluster/restore`. */
 import { z } from 'zod';
-import { targetSettingsSchema } from '../model/backup/backup-target.ts';
+import { fileSettingsSchema } from '../model/backup/backup-target.ts';
 
 /** What to restore. */
 export const clusterRestoreRequestSchema = z.strictObject({
   /** The backup repository that has the cluster backups. */
-  from: targetSettingsSchema,
+  from: fileSettingsSchema,
   /**
    * The cluster to restore: its name, or at least eight digits of its id. Needed if several clusters share the
    * repository.

@@ -28,6 +28,10 @@ export const secretViewSchema = z.object({
   readers: z.array(z.string()),
   /** The former hosts that could read this version. */
   exposedBy: z.array(z.string()),
+  /** How to replace an exposed value. Earlier releases do not send it. */
+  advice: z.string().optional(),
+  /** How the cluster itself uses it. Only admins then read it, change it, or give it to a VM. */
+  clusterUse: z.string().optional(),
   /** Whether the recovery key opens it. That is an age key which decrypts the secrets in backups. */
   recoverable: z.boolean(),
   /** The backup targets whose keys open it too. Earlier releases do not send it. */
@@ -89,7 +93,8 @@ export const SECRET_ROUTES = routeTable('secrets', {
     path: '/v1/secrets/:name',
     summary: 'Create a secret, or give it a new value',
     access: { action: 'write', resource: 'secret', verb: 'set' },
-    description: 'The same value makes no new version. A secret that hosts get as a file also needs `secret.deliver`.',
+    description:
+      'The same value makes no new version. A secret that the cluster itself uses also needs `secret.deliver`.',
     params,
     body: setRequestSchema,
     privateBody:
@@ -98,12 +103,12 @@ export const SECRET_ROUTES = routeTable('secrets', {
       type: 'json',
       schema: changeResponseSchema.extend({ version: z.int(), restarts: z.int(), ...noteShape, notes }),
     },
-    errors: [...EDIT_ERRORS, 'N3X_CORRUPT'],
+    errors: [...EDIT_ERRORS, 'N3X_CORRUPT', 'N3X_DRIVER'],
   },
   deleteSecret: {
     method: 'DELETE',
     path: '/v1/secrets/:name',
-    summary: 'Delete a secret that no VM or BMC uses',
+    summary: 'Delete a secret that no VM, backup target or BMC uses',
     access: { action: 'write', resource: 'secret', verb: 'delete' },
     params,
     answer: { type: 'json', schema: changeResponseSchema.extend(noteShape) },

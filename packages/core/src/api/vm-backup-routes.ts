@@ -50,7 +50,10 @@ export const backupViewSchema = z.object({
 export type BackupView = z.infer<typeof backupViewSchema>;
 
 /** A target as clients see it. Only those who may read the whole cluster get its settings. */
-export const targetViewSchema = backupTargetSchema.partial({ settings: true });
+export const targetViewSchema = backupTargetSchema.partial({ settings: true }).extend({
+  /** The former hosts that could read the key or the login that it keeps. */
+  exposedBy: z.array(z.string()).optional(),
+});
 /** A target as clients see it. */
 export type TargetView = z.infer<typeof targetViewSchema>;
 
@@ -83,6 +86,18 @@ const projectQuery = readQuerySchema.extend({ project: projectNameSchema.optiona
 const secrets = z.boolean().optional();
 /** Whether the guest flushes and freezes its file systems first. Default: if its agent answers. */
 const quiesce = z.boolean().optional();
+/** A key or a login. Handlers validate it themselves, so that no error message quotes it. */
+const privateText = z.string().optional();
+/** The values that the target keeps itself, each in the place of its file. */
+const values = z
+  .strictObject({
+    key: privateText,
+    credentials: privateText,
+    ca: privateText,
+    sshKey: privateText,
+    knownHosts: privateText,
+  })
+  .optional();
 /** `backup` is 8 to 64 digits of an id, or the name of a VM in `project`, which means its newest backup. */
 const backupRefSchema = z.strictObject({
   backup: z.string().min(1).max(64),
@@ -122,28 +137,51 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
     method: 'PUT',
     path: '/v1/backup-targets/:name',
     summary: 'Add a backup target',
-    description: 'The host opens the repository with the key, and creates it if it is missing.',
+    description:
+      'The host opens the repository with the key, and creates it if it is missing. Without a key, n3x generates one, or takes the one that it has kept for this repository.',
     access: { action: 'govern', resource: 'backuptarget', verb: 'add' },
     dryRun: true,
     params: targetParams,
-    body: targetSettingsSchema.extend({ secrets }),
+    body: targetSettingsSchema.extend({ secrets, values }),
     answer: { type: 'json', schema: changeResponseSchema.extend({ isNewRepository: z.boolean(), ...noteShape }) },
     errors: [...EDIT_ERRORS, ...REPOSITORY_ERRORS],
   },
   setBackupTarget: {
     method: 'POST',
     path: '/v1/backup-targets/:name/settings',
-    summary: 'Change the files of a backup target, or whether its key opens the secrets',
+    summary: 'Change the key or the login of a backup target, or whether its key opens the secrets',
     access: { action: 'govern', resource: 'backuptarget', verb: 'set' },
     params: targetParams,
-    body: targetFilesSchema.extend({ secrets }),
+    body: targetFilesSchema.extend({ secrets, values }),
+    answer: { type: 'json', schema: changeResponseSchema.extend(noteShape) },
+    errors: [...EDIT_ERRORS, ...REPOSITORY_ERRORS],
+  },
+  revealBackupKey: {
+    method: 'GET',
+    path: '/v1/backup-targets/:name/key',
+    summary: 'Read the key of a backup target, also of a removed one',
+    description: 'After a rotation, the former key opens the repository until the new one has been read.',
+    access: { action: 'reveal', resource: 'backuptarget', verb: 'reveal' },
+    params: targetParams,
+    query: readQuerySchema,
+    answer: { type: 'json', schema: z.object({ name: nameSchema, value: z.string(), encoding: z.literal('base64') }) },
+    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_REFUSED', 'N3X_CORRUPT', 'N3X_STORAGE'],
+  },
+  rotateBackupKey: {
+    method: 'POST',
+    path: '/v1/backup-targets/:name/rotate',
+    summary: 'Give the repository of a backup target a new key',
+    description: 'The target keeps the new key itself. The leader then removes the former key from the repository.',
+    access: { action: 'govern', resource: 'backuptarget', verb: 'rotate' },
+    params: targetParams,
+    body: z.strictObject({ key: privateText }),
     answer: { type: 'json', schema: changeResponseSchema.extend(noteShape) },
     errors: [...EDIT_ERRORS, ...REPOSITORY_ERRORS],
   },
   removeBackupTarget: {
     method: 'DELETE',
     path: '/v1/backup-targets/:name',
-    summary: 'Remove a backup target, and leave its repository as it is',
+    summary: 'Remove a backup target, and keep its repository and its key',
     access: { action: 'govern', resource: 'backuptarget', verb: 'remove' },
     params: targetParams,
     answer: { type: 'json', schema: changeResponseSchema },

@@ -1,8 +1,13 @@
 /** Commands about secrets, for tests. The state machine never opens anything, so keys and values are made up. */
+
 import * as fc from 'fast-check';
+import type { BackupTarget, TargetKeys } from '../model/backup/backup-target.ts';
 import type { Wrap } from '../model/secret/secret.ts';
+import type { BackupCommand } from './backup/commands.ts';
+import { unusedKeys } from './backup/keys.ts';
 import type { Command } from './command.ts';
 import { sampleSpec } from './sample.ts';
+import type { NewTargetSecret } from './secret/commands.ts';
 import type { ClusterState } from './state/state.ts';
 
 /** The recipient of a host's nth key. Both numbers are below 8. */
@@ -29,10 +34,66 @@ export function sampleSecret(state: ClusterState, name: string, hostIds = [1]): 
   return { type: 'secretSet', name, rotate: false, draft: { baseIndex, value } };
 }
 
+/** A new secret of a backup target, with wraps for these hosts. */
+export function sampleTargetSecret(state: ClusterState, hostIds = [1], nth = 0): NewTargetSecret {
+  const name = `_target.${(state.index * 2 + nth).toString(16).padStart(16, '0')}`;
+  return { name, sealed: { clusterId: '0'.repeat(32), data: 'keys' }, wraps: sampleWraps(state, hostIds) };
+}
+
+/** The keys of a target that has its own key in this secret. */
+export function sampleKeys(secret: string, more: Partial<TargetKeys> = {}): TargetKeys {
+  return { secret, masterHash: '0'.repeat(16), own: ['key'], copied: [], ...more };
+}
+
+/** Gives a target new keys, with a secret for agent hosts if `forAgents` is set. */
+export function sampleKeyChange(
+  state: ClusterState,
+  { name, settings, keys, recipient }: BackupTarget,
+  more: Partial<TargetKeys> = {},
+  forAgents = false,
+): BackupCommand<'backupTargetKeys'> {
+  const own = sampleTargetSecret(state);
+  const second = sampleTargetSecret(state, [1], 1);
+  const draft = {
+    base: { settings, ...(keys && { keys }), ...(recipient && { recipient }) },
+    settings,
+    keys: sampleKeys(own.name, { ...more, ...(forAgents && { forAgents: second.name }) }),
+    values: forAgents ? [own, second] : [own],
+    isNewKey: more.retiring !== undefined,
+  };
+  return { type: 'backupTargetKeys', name, draft };
+}
+
+/** The next command in the life of the target `keyed`. */
+function sampleKeyCommand(state: ClusterState, hostId: number, nth: number): Command {
+  const name = 'keyed';
+  const target = state.table('backuptarget').get(name);
+  if (target === undefined) {
+    const [stored] = unusedKeys(state);
+    if (stored === undefined)
+      return { type: 'backupKeysStore', target: name, value: sampleTargetSecret(state, [1, hostId]) };
+    return {
+      type: 'backupTargetAdd',
+      name,
+      settings: { repository: '/keyed' },
+      draft: { keys: sampleKeys(stored.name) },
+    };
+  }
+  if (nth === 0) return { type: 'backupTargetRemove', name };
+  if (nth === 1)
+    return {
+      type: 'backupKeysReport',
+      name,
+      secret: target.keys?.secret,
+      report: { type: hostId > 2 ? 'seen' : 'retired' },
+    };
+  return sampleKeyChange(state, target, nth === 2 ? { retiring: 1, unseen: true } : {}, hostId > 2);
+}
+
 /** Random commands. Most of them fit the state. */
 export const arbitrarySecretCommand: fc.Arbitrary<(state: ClusterState) => Command> = fc
   .record({
-    kind: fc.constantFrom('set', 'delete', 'deliver', 'wrap', 'recovery', 'keys', 'use', 'bmc'),
+    kind: fc.constantFrom('set', 'delete', 'deliver', 'wrap', 'recovery', 'keys', 'use', 'bmc', 'target', 'target'),
     name: fc.constantFrom('pw', 'pw', 'pw', 'shop.pw'),
     hostId: fc.integer({ min: 1, max: 4 }),
     nth: fc.nat(3),
@@ -43,6 +104,8 @@ export const arbitrarySecretCommand: fc.Arbitrary<(state: ClusterState) => Comma
     const secret = state.table('secret').get(name);
     if (secret === undefined || kind === 'set') return sampleSecret(state, name, [1, hostId]);
     switch (kind) {
+      case 'target':
+        return sampleKeyCommand(state, hostId, nth);
       case 'delete':
         return { type: 'secretDelete', name, draft: { baseIndex: secret.changedIndex } };
       case 'deliver':

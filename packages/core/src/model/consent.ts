@@ -6,7 +6,14 @@ import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import type { NoteCode, WithNotes } from './note.ts';
 
 /** The codes of the notes that are harms. */
-export const HARMS = ['BackupsEnd', 'RulesEnd', 'PeerNotCompared'] as const satisfies readonly NoteCode[];
+export const HARMS = [
+  'BackupKeyShared',
+  'SecretLost',
+  'SecretKnown',
+  'BackupsEnd',
+  'RulesEnd',
+  'PeerNotCompared',
+] as const satisfies readonly NoteCode[];
 
 /** A harm as clients get it. A newer n3xd may send unknown codes. */
 export interface Consequence {

@@ -21,7 +21,12 @@ const VMS_NAMED = 5;
 
 /** Returns the notes for a new backup target. */
 export function targetNotes(state: ClusterState, { name, settings }: BackupTarget): Note[] {
-  const { keyFile, repository, credentialsFile, sshKeyFile } = settings;
+  const {
+    keyFile = `its key, which \`n3xctl backup target key ${name}\` prints,`,
+    repository,
+    credentialsFile,
+    sshKeyFile,
+  } = settings;
   const loginText = repository.startsWith('/') ? '' : ` and ${credentialsFile ?? sshKeyFile ?? 'its login'}`;
   // Backups can include the secrets from command format 7 on.
   const secrets = inForce(state, 7)
@@ -72,11 +77,11 @@ function* uncheckedBootNotes(vms: readonly Vm[]): Generator<Note> {
  * can.
  */
 export function targetSecretsNotes(before: BackupTarget, { recipient, settings }: BackupTarget): Note[] {
-  if (before.recipient === recipient) return [];
+  if (before.recipient === recipient || (before.recipient && recipient && before.keys)) return [];
   const message =
     recipient === undefined
       ? 'a restore from its later backups needs the recovery key for the secrets. Its earlier backups still have their values'
-      : `whoever has ${settings.keyFile} and the repository can now read all secrets. The next backup stores them`;
+      : `whoever has ${settings.keyFile ?? 'its key'} and the repository can now read all secrets. The next backup stores them`;
   return [{ code: 'SecretsInBackups', message }];
 }
 

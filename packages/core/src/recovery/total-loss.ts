@@ -228,10 +228,11 @@ function recordLastBackups(tx: Transaction, target: string, stored: readonly Sto
  * repository is on a different server.
  */
 function mergedSettings({ settings: own }: BackupTarget, given: TargetSettings): TargetSettings {
-  const { repository } = given;
+  const { keyFile: _, ...login } = given;
+  const { repository } = login;
   return serverOf(own.repository) === serverOf(repository)
     ? { ...own, repository }
-    : { ...given, keyFile: own.keyFile };
+    : { ...login, ...(own.keyFile !== undefined && { keyFile: own.keyFile }) };
 }
 
 /** Notes on the images that only the lost hosts had. Call this after {@link adoptTarget}. */
@@ -258,8 +259,15 @@ export function adoptTarget(tx: Transaction, source: RepositorySource): string {
     createdAtMs: tx.atMs,
     modifiedIndex: tx.index,
   };
-  // No target has a state of the new cluster yet.
-  for (const { state: _, ...target } of [...tx.state.table('backuptarget').all()]) tx.put(target);
+  // No target has a state of the new cluster yet. A rotation does not go on, because this may be a drill, and the
+  // repository that of a living cluster.
+  for (const { state: _, ...target } of [...tx.state.table('backuptarget').all()]) {
+    if (target.keys !== undefined) {
+      const { retiring: _retiring, ...keys } = target.keys;
+      target.keys = keys;
+    }
+    tx.put(target);
+  }
   const known = targetFor(tx.state, source) ?? added;
   const target = tx.put({ ...known, settings: mergedSettings(known, source.settings) }).name;
   noteTemplates(tx, target, savedTemplates(tx.state, source.templates ?? []));

@@ -33,7 +33,7 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
     replace: 'host.sealKeys === undefined',
   }),
   bug('secret-file-on-every-reader', 'a host writes a file of each secret that it can read', WHERE, {
-    find: '(secret) => isForHost(secret, host.name)',
+    find: '(secret) => isForHost(secret, host)',
     replace: '() => true',
   }),
   bug('secret-file-not-renewed', 'a file keeps its first value', WHERE, {

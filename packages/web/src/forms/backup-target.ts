@@ -1,94 +1,30 @@
-/** The form that adds a backup target. A typed password becomes a secret that every host gets as a file. */
-import { N3xError } from '@n3x/core/base/errors';
-import { call, LOCAL, LONG_TIMEOUT } from '../api/client.ts';
-import { checkPassword, KEY_PROJECT, NAME, passwordFields } from './common-fields.ts';
-import { commandLine, type Field, type Form, pause, type Step, step, type Values } from './form.ts';
+/** The forms that add a backup target, and that rotate its key. The target keeps its key and its login itself. */
+import { call, LONG_TIMEOUT } from '../api/client.ts';
+import { checkPassword, NAME, passwordFields } from './common-fields.ts';
+import { commandLine, type Field, type Form, step, type Values } from './form.ts';
 
-/** Maximum number of polls while a host writes the password file, and the time in ms between two polls. */
-const POLLS_MAX = 120;
-const POLL_MS = 500;
-
-/** The optional files that a repository server may need: field name, label and hint. */
-const FILES = [
-  ['credentialsFile', 'Credentials file', 'Lines of NAME=VALUE for S3 or REST.'],
-  ['caFile', 'CA file', 'The CA certificate of the server.'],
-  ['sshKeyFile', 'ssh key file', "For SFTP. Default: root's."],
-  ['knownHostsFile', 'Known hosts file', "For SFTP. Default: root's."],
+/** What a repository's server may need: the name of the part, its label and its hint. */
+const LOGIN = [
+  ['credentials', 'Credentials', 'Lines of NAME=VALUE for S3 or REST.'],
+  ['ca', 'CA certificate', 'Of the server.'],
+  ['sshKey', 'Private ssh key', "For SFTP. Default: root's."],
+  ['knownHosts', 'Known hosts', "For SFTP. Default: root's."],
 ] as const;
 
-/** The step that stores the password as a new secret. */
-function secretStep(name: string, values: Values): Step {
-  // Never overwrite an existing secret: that would lock the cluster out of the repository that uses it.
-  const check = async (signal: AbortSignal) => {
-    checkPassword(values);
-    if ((await call('listSecrets', {}, signal)).items.every((one) => one.name !== name)) return;
-    throw new N3xError(
-      'N3X_CONFLICT',
-      `the secret ${name} exists: choose another name, or use it with "A file on the hosts"`,
-    );
-  };
-  return {
-    line: commandLine('secret create', [name]),
-    dryRun: (signal) =>
-      check(signal).then(() => ({ warnings: ['Write the password down. Nothing can be restored without it.'] })),
-    run: async ({ signal }) => {
-      await check(signal);
-      const value = btoa(String.fromCharCode(...new TextEncoder().encode(values.password)));
-      await call('setSecret', { params: { name }, body: { value, encoding: 'base64' } }, signal);
-      return [];
-    },
-    undo: () => call('deleteSecret', { params: { name } }),
-  };
-}
+const KEEP = 'Write it down: a restore needs it.';
 
-/** The step that delivers the secret to all hosts. */
-function deliveryStep(name: string): Step {
-  return {
-    line: commandLine('secret deliver', [name], { all: true, wait: true }),
-    dryRun: async () => ({ effects: [`The password is stored encrypted, as the secret ${name}. Every host gets it.`] }),
-    run: async ({ signal, tell }) => {
-      await call('deliverSecret', { params: { name }, body: { hosts: 'all' } }, signal);
-      // Wait only for the host that answers, because it opens the repository. The others follow automatically.
-      const host = (await call('getCluster', { query: LOCAL }, signal)).local.name;
-      tell(`${host} gets the password…`);
-      for (let poll = 1; poll <= POLLS_MAX; poll++) {
-        const { state } = await call(
-          'getHostProgress',
-          { params: { name: host }, query: { kind: 'secret', object: name } },
-          signal,
-        );
-        if (state !== 'working') break;
-        await pause(POLL_MS, signal);
-      }
-      return [];
-    },
-    undo: () => call('deliverSecret', { params: { name }, body: { hosts: [] } }),
-  };
+function typedPassword(values: Values): string | undefined {
+  checkPassword(values);
+  return values.password;
 }
 
 /** `backup target create`. */
 export async function addTarget(): Promise<Form> {
-  const [{ local }, projects] = await Promise.all([
-    call('getCluster', { query: LOCAL }),
-    call('listProjects', { query: LOCAL }),
-  ]);
-  const keyFileOf = (name = 'NAME') => `${local.secretsDirectory}/${KEY_PROJECT}.${name}`;
-  // The step that creates the project for the passwords, unless it exists.
-  const projectSteps = projects.items.some(({ name }) => name === KEY_PROJECT)
-    ? []
-    : [
-        step(
-          commandLine('project create', [KEY_PROJECT]),
-          'createProject',
-          () => ({ body: { name: KEY_PROJECT } }),
-          () => ({ effects: [] }),
-        ),
-      ];
   return {
     title: 'Add a backup target',
     submit: 'Add',
     intro: 'A target is an encrypted restic repository. n3x creates it, or opens it if it exists.',
-    fields: ({ key = 'password', name }) => [
+    fields: ({ key = 'password' }) => [
       NAME,
       {
         name: 'repository',
@@ -106,25 +42,66 @@ export async function addTarget(): Promise<Form> {
         ],
       },
       ...(key === 'password'
-        ? passwordFields('Password', 'Write it down: a restore needs it.', true)
-        : [{ name: 'keyFile', label: 'Key file', required: true, initial: keyFileOf(name) }]),
-      ...FILES.map(
-        ([file, label, hint]): Field => ({ name: file, label, hint, group: 'Files on the hosts, for a server' }),
+        ? passwordFields('Password', KEEP, true)
+        : [{ name: 'keyFile', label: 'Key file', required: true }]),
+      ...LOGIN.map(
+        ([name, label, hint]): Field => ({ name, label, hint, type: 'lines', group: 'Login, for a server' }),
       ),
     ],
     steps: (values) => {
-      const { name = 'NAME', repository = 'REPOSITORY', keyFile = keyFileOf(name), key } = values;
-      const secret = `${KEY_PROJECT}.${name}`;
-      const flags = { keyFile, ...Object.fromEntries(FILES.map(([file]) => [file, values[file]])) };
+      const { name = 'NAME', repository = 'REPOSITORY', keyFile, key = 'password' } = values;
+      const hasPassword = key === 'password';
+      const login = LOGIN.map(([part]) => part).filter((part) => values[part] !== undefined);
+      const flags = {
+        ...(hasPassword ? { key: '-' } : { keyFile }),
+        ...Object.fromEntries(login.map((part) => [part, 'FILE'])),
+      };
+      const body = () => ({
+        repository,
+        ...(!hasPassword && { keyFile }),
+        values: {
+          ...(hasPassword && { key: typedPassword(values) }),
+          ...Object.fromEntries(login.map((part) => [part, values[part]])),
+        },
+      });
       return [
-        ...(key === 'password' ? [...projectSteps, secretStep(secret, values), deliveryStep(secret)] : []),
         step(
           commandLine('backup target create', [name, repository], flags),
           'addBackupTarget',
-          () => ({ ...LONG_TIMEOUT, params: { name }, body: { repository, ...flags } }),
-          () => ({ effects: ['The dry run does not open the repository.'] }),
+          () => ({ ...LONG_TIMEOUT, params: { name }, body: body() }),
+          () => ({
+            effects: ['The dry run does not open the repository.'],
+            warnings: hasPassword ? ['Write the password down. Nothing can be restored without it.'] : [],
+          }),
         ),
       ];
     },
+  };
+}
+
+/** `backup target rotate`. */
+export async function rotateTarget(name: string): Promise<Form> {
+  return {
+    title: `Change the key of ${name}`,
+    submit: 'Change',
+    intro: 'All backups stay readable. n3x adds the new key to the repository, and then removes the former one.',
+    fields: () => passwordFields('New password', KEEP, true),
+    steps: (values) => [
+      {
+        line: commandLine('backup target rotate', [name], { key: '-' }),
+        dryRun: async () => {
+          checkPassword(values);
+          return { warnings: ['Write the password down. The former key will no longer open the backups.'] };
+        },
+        run: async ({ signal }) => {
+          await call(
+            'rotateBackupKey',
+            { ...LONG_TIMEOUT, params: { name }, body: { key: typedPassword(values) } },
+            signal,
+          );
+          return [];
+        },
+      },
+    ],
   };
 }

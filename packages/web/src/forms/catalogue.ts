@@ -1,7 +1,7 @@
 /** Exports all forms. They pull in n3xctl's flag parsers, so import this module lazily. */
 
 export { addSchedule, editSchedule } from './backup-schedule.ts';
-export { addTarget } from './backup-target.ts';
+export { addTarget, rotateTarget } from './backup-target.ts';
 export { backUp, restoreBackup } from './backups.ts';
 export { addDevice } from './devices.ts';
 export { openForm } from './dialog.ts';

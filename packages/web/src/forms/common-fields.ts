@@ -10,10 +10,8 @@ import type { Field, Option, Values } from './form.ts';
 
 /** The heading of the collapsed section with rarely needed fields. */
 export const MORE = 'More settings';
-/**
- * The project for the passwords of backup targets. It gets no members, because members can read a project's secrets.
- */
-export const KEY_PROJECT = 'backup-keys';
+/** The project in which earlier releases kept the passwords of backup targets. It is no place for VMs. */
+const KEY_PROJECT = 'backup-keys';
 const PASSWORD_MIN = 10;
 
 /** The name of a new object. */

@@ -3,19 +3,28 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
-import { withFiles } from '@n3x/core/model/backup/backup-target';
+import { type BackupTarget, TARGET_PARTS, withFiles } from '@n3x/core/model/backup/backup-target';
 import { noteFields, noteLists } from '@n3x/core/model/note';
 import { timeZoneProblem } from '@n3x/core/model/time-zones';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { targetSecretsNotes } from '@n3x/core/notes/backups';
 import { notesOn } from '@n3x/core/notes/notes';
-import { secretsKeyOf } from '../../backups/cluster-state.ts';
 import { checkRepositoryPlace } from '../../backups/repository-place.ts';
-import type { Target } from '../../backups/restic-error.ts';
-import { scheduleView } from '../../views/backup-view.ts';
+import { scheduleView, targetView } from '../../views/backup-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
-import { oneTarget, withRepository } from './backup-lookup.ts';
+import {
+  BACKUP_KEY_HANDLERS,
+  changeKeys,
+  earlierChange,
+  givenValues,
+  hasValues,
+  holdsParts,
+  knownFileNotes,
+  openNewTarget,
+  recipientOf,
+} from './backup-keys.ts';
+import { oneTarget } from './backup-lookup.ts';
 
 /** `GET /v1/backup-targets` */
 function listBackupTargets(call: Call<'listBackupTargets'>): Promise<RouteResult<'listBackupTargets'>> {
@@ -26,23 +35,21 @@ function listBackupTargets(call: Call<'listBackupTargets'>): Promise<RouteResult
         unreadable: _unreadable,
         pruneFailure: _pruneFailure,
         state: _state,
+        keys: _keys,
+        keyFailure: _keyFailure,
         ...bare
       } = target;
       // A caller who may not read the target still sees it listed, but without its settings and its condition.
-      return call.caller.sees('backuptarget', target.name) ? target : bare;
+      return call.caller.sees('backuptarget', target.name) ? targetView(state, target) : bare;
     }),
   );
-}
-
-/** Returns the public key (age recipient) for the secrets in a target's repository. */
-export async function recipientOf(call: Parameters<typeof withRepository>[0], target: Target): Promise<string> {
-  return (await withRepository(call, target, secretsKeyOf)).recipient;
 }
 
 /** `PUT /v1/backup-targets/:name` */
 async function addBackupTarget(call: Call<'addBackupTarget'>): Promise<RouteResult<'addBackupTarget'>> {
   // `secrets` says whether the repository's key can decrypt the cluster's secrets.
-  const { secrets = true, ...settings } = call.body;
+  const { secrets = true, values: texts, ...settings } = call.body;
+  const values = givenValues(texts, settings);
   const target = { name: call.params.name, settings };
   // For a name that exists already, the state machine decides, and no repository is created.
   const existing = (await call.stateFor('linearizable')).table('backuptarget').get(target.name);
@@ -50,22 +57,28 @@ async function addBackupTarget(call: Call<'addBackupTarget'>): Promise<RouteResu
     const message = `backup target ${target.name} already exists, and its key can decrypt the secrets: change that with \`n3xctl backup target set\``;
     throw new N3xError('N3X_CONFLICT', message);
   }
+  if (existing === undefined) {
+    holdsParts(call.stateNow(), settings, values);
+    call.requireConsent(knownFileNotes(call.stateNow(), settings));
+  } else if (!(await hasValues(call, existing, values))) {
+    const message = `backup target ${target.name} exists with another key or login: change it with \`n3xctl backup target set\` or \`rotate\``;
+    throw new N3xError('N3X_CONFLICT', message);
+  }
   const pathNotes = existing === undefined ? await checkRepositoryPlace(target, call.backend.local().name) : [];
   const opensRepository = existing === undefined && !call.dryRun;
-  const isNewRepository = opensRepository && (await withRepository(call, target, (restic) => restic.openOrCreate()));
-  const draft = opensRepository && secrets ? { recipient: await recipientOf(call, target) } : {};
+  const { draft, isNewRepository } = opensRepository
+    ? await openNewTarget(call, target, values, secrets)
+    : { draft: {}, isNewRepository: false };
   const { changed, index } = await call.command({ type: 'backupTargetAdd', ...target, draft });
   const state = await call.stateAt(index);
   const notes = changed ? notesOn(state, undefined, knownObject(state, 'backuptarget', target.name)) : [];
   return { changed, index, isNewRepository, ...noteFields([...notes, ...pathNotes]) };
 }
 
-/** `POST /v1/backup-targets/:name/settings` */
-async function setBackupTarget(call: Call<'setBackupTarget'>): Promise<RouteResult<'setBackupTarget'>> {
-  const { name } = call.params;
-  // `files` are the new paths of the target's key and credential files.
-  const { secrets, ...files } = call.body;
-  const before = knownObject(await call.stateFor('linearizable'), 'backuptarget', name);
+/** Changes a target of which the cluster holds nothing. */
+async function setFiles(call: Call<'setBackupTarget'>, before: BackupTarget) {
+  const { secrets, values: _, ...files } = call.body;
+  const { name } = before;
   // Reading the recipient from the repository also proves that the new files open it.
   const readsRepository = secrets === true || Object.keys(files).length > 0;
   const storedRecipient = readsRepository
@@ -73,7 +86,26 @@ async function setBackupTarget(call: Call<'setBackupTarget'>): Promise<RouteResu
     : null;
   // Without `secrets` the recipient stays as it is. `secrets: false` removes it.
   const recipient = secrets === undefined ? {} : { recipient: secrets ? storedRecipient : null };
-  const { changed, index } = await call.command({ type: 'backupTargetSet', name, files, ...recipient });
+  return await call.change({ type: 'backupTargetSet', name, files, ...recipient });
+}
+
+/** `POST /v1/backup-targets/:name/settings` */
+async function setBackupTarget(call: Call<'setBackupTarget'>): Promise<RouteResult<'setBackupTarget'>> {
+  const { name } = call.params;
+  // `files` are the new paths of the target's key and credential files.
+  const { secrets, values: texts, ...files } = call.body;
+  const values = givenValues(texts, files);
+  const state = await call.stateFor('linearizable');
+  const before = knownObject(state, 'backuptarget', name);
+  const settings = withFiles(before.settings, files);
+  for (const part of TARGET_PARTS) if (values[part] !== undefined) delete settings[`${part}File`];
+  call.requireConsent(knownFileNotes(state, settings, before.settings));
+  // Closing the secrets works without the repository.
+  const onlyCloses = secrets === false && Object.keys({ ...files, ...values }).length === 0;
+  const isHeld = !onlyCloses && (holdsParts(state, settings, values) || before.keys !== undefined);
+  const { changed, index } = isHeld
+    ? (earlierChange(call) ?? (await changeKeys(call, before, { settings, values, secrets })))
+    : await setFiles(call, before);
   const after = knownObject(await call.stateAt(index), 'backuptarget', name);
   return { changed, index, ...noteFields(targetSecretsNotes(before, after)) };
 }
@@ -138,6 +170,7 @@ function removeBackupSchedule(call: Call<'removeBackupSchedule'>): Promise<Route
 
 /** Handlers for targets and schedules, by operation id. */
 export const BACKUP_SETTING_HANDLERS = {
+  ...BACKUP_KEY_HANDLERS,
   listBackupTargets,
   addBackupTarget,
   setBackupTarget,

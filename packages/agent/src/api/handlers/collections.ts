@@ -23,8 +23,8 @@ import { slicedQueue } from '../../base/sliced-queue.ts';
 import type { Call } from '../calls/call.ts';
 import { checkCatalogue } from '../calls/catalogue.ts';
 import { knownProject } from '../calls/unknown-object.ts';
-import { withRepository } from './backup-lookup.ts';
-import { checkTimeZone, recipientOf } from './backup-settings.ts';
+import { holdsParts, knownFileNotes, openNewTarget } from './backup-keys.ts';
+import { checkTimeZone } from './backup-settings.ts';
 import { DeviceCheck } from './device-check.ts';
 import { assertMtuFits } from './networks.ts';
 import { checkVmRequest } from './vm-request.ts';
@@ -60,8 +60,14 @@ async function checkObject(
   // The remaining checks are only for new objects.
   if (before !== undefined) return [];
   if (declared.kind === 'image' && declared.source.type === 'catalogue') checkCatalogue(declared.source.entry);
-  if (declared.kind === 'backuptarget' && call.caller.allows({ action: 'backuptarget.add', name: declared.name }))
-    return await checkRepositoryPlace({ name: declared.name, settings: declared }, call.backend.local().name);
+  if (declared.kind === 'backuptarget' && call.caller.allows({ action: 'backuptarget.add', name: declared.name })) {
+    holdsParts(state, declared, {});
+    const placeNotes = await checkRepositoryPlace(
+      { name: declared.name, settings: declared },
+      call.backend.local().name,
+    );
+    return [...placeNotes, ...knownFileNotes(state, declared)];
+  }
   if (declared.kind === 'network' && call.caller.allows({ action: 'network.create', name: declared.name })) {
     await assertMtuFits(call, declared);
   }
@@ -161,9 +167,9 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
   // caller's rights were checked above.
   for (const step of stepsOf(command)) {
     if (step.type !== 'backupTargetAdd' || call.dryRun !== undefined) continue;
-    await withRepository(call, step, (restic) => restic.openOrCreate());
+    const { draft } = await openNewTarget(call, step, {}, inForce(state, 7));
     // From command format 7, the step also carries the public key for the secrets in that repository.
-    if (inForce(state, 7)) step.draft = { recipient: await recipientOf(call, step) };
+    if (inForce(state, 7)) step.draft = draft;
   }
   return await call.change(command);
 }

@@ -10,10 +10,12 @@ import { firstFew } from '@n3x/core/base/first-few';
 import { inForce } from '@n3x/core/machine/in-force';
 import { bootServers, installersOf, isDiscovering } from '@n3x/core/machine/netboot/images';
 import { installBlocker } from '@n3x/core/machine/netboot/install';
+import { clusterUse } from '@n3x/core/machine/secret/cluster-uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { bareMachineSchema } from '@n3x/core/model/host/hardware';
 import type { Host } from '@n3x/core/model/host/host';
 import { configurationsOf } from '@n3x/core/model/netboot/install';
+import { knownValueNotes } from '@n3x/core/notes/cluster-secrets';
 import { z } from 'zod';
 import { FORWARDED_HEADER } from '../../access/entrance.ts';
 import { DriverFailure } from '../../base/failure.ts';
@@ -184,6 +186,8 @@ async function acceptMachine(call: Call<'acceptMachine'>): Promise<RouteResult<'
   const server = serverFor(state, machine.server);
   if (server.name !== self || netboot === undefined)
     return (await forwardTo(call, server)) as RouteResult<'acceptMachine'>;
+  const newlyUsed = Object.values(body.files).filter((secret) => clusterUse(state, secret) === undefined);
+  call.requireConsent(newlyUsed.flatMap((secret) => knownValueNotes(state, secret)));
   const locked = await netboot.builds
     .lock(flakeFor(state, body.flake), configurationsOf(name, body.class), call.signal)
     .catch(throwNixError);

@@ -2,8 +2,11 @@
  * Handlers for power methods: how a host is switched on and off, by Wake-on-LAN, or by IPMI through its BMC (management
  * controller). The code that does the switching is loaded at its first request.
  */
+
 import type { RouteResult } from '@n3x/core/api/routes';
+import { clusterUse } from '@n3x/core/machine/secret/cluster-uses';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
+import { knownValueNotes } from '@n3x/core/notes/cluster-secrets';
 import type { Call } from '../calls/call.ts';
 
 /** `PUT /v1/hosts/:name/power-method` */
@@ -12,6 +15,8 @@ async function setPowerMethod(call: Call<'setPowerMethod'>): Promise<RouteResult
   if (method.type === 'ipmi') {
     const because = 'A BMC could be used to guess the password in the secret';
     call.caller.require({ action: 'secret.reveal', name: method.secret, project: projectOf(method.secret), because });
+    const state = await call.stateFor('linearizable');
+    if (clusterUse(state, method.secret) === undefined) call.requireConsent(knownValueNotes(state, method.secret));
   }
   return await call.change({ type: 'hostPowerMethod', name: call.params.name, method });
 }

@@ -10,9 +10,9 @@ import type { Bmc, PowerMethod } from '@n3x/core/model/host/power-method';
 import { IPMI_RUN_MS, Ipmi } from '../../drivers/power/ipmi.ts';
 import { wake } from '../../drivers/power/wake-on-lan.ts';
 import type { Call } from '../calls/call.ts';
+import { serverKeyring } from '../calls/server-keyring.ts';
 import { knownHost, knownObject } from '../calls/unknown-object.ts';
 import { claimRebootLock } from './power.ts';
-import { serverKeyring } from './secrets.ts';
 
 /** Time limit in ms for catching up with the leader. After it, this host uses its own state, which may be stale. */
 const CATCH_UP_MS = 3_000;

@@ -4,8 +4,10 @@
  */
 import { timingSafeEqual } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { clusterSecretNeeds, deliverNeed } from '@n3x/core/access/secret-needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { targetsUsing } from '@n3x/core/machine/secret/cluster-uses';
 import {
   canOpen,
   isLocked,
@@ -16,16 +18,18 @@ import {
 } from '@n3x/core/machine/secret/readers';
 import { secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { type Note, noteFields, noteLists } from '@n3x/core/model/note';
-import type { Secret } from '@n3x/core/model/secret/secret';
+import { type Note, noteLists } from '@n3x/core/model/note';
+import { isDelivered, isTargetSecret, type Secret } from '@n3x/core/model/secret/secret';
 import { sizeProblem } from '@n3x/core/model/secret/secret-limits';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
-import { changedKeyNotes, withdrawnFileNotes } from '@n3x/core/notes/target-secrets';
+import { hostsLosing, knownValueNotes, overwriteNotes, withdrawalNotes } from '@n3x/core/notes/cluster-secrets';
 import { newKey, parseKeys, seal, wrap } from '../../secrets/cipher.ts';
 import type { Keyring } from '../../secrets/keyring.ts';
 import { secretView } from '../../views/secret-view.ts';
 import type { Call } from '../calls/call.ts';
+import { serverKeyring } from '../calls/server-keyring.ts';
 import { knownObject, knownProject } from '../calls/unknown-object.ts';
+import { tryOnTargets } from './backup-keys.ts';
 
 /** Time limit in ms for which an answer waits for new wraps to appear in the state. */
 const WRAP_WAIT_MS = 5_000;
@@ -34,28 +38,25 @@ const POLL_MS = 50;
 type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'timeoutMs' | 'signal'>;
 
 /**
- * Returns this host's keyring. Throws `N3X_FORBIDDEN` unless the host is a server, because values of secrets never pass
- * through an agent.
+ * Requires `secret.deliver` if the cluster itself uses the secret. Returns the secret's `changedIndex`, or 0 if it does
+ * not exist. The state machine refuses the command if the secret has changed since.
  */
-export async function serverKeyring(call: AnyCall): Promise<Keyring> {
-  const { hostId, name } = call.backend.local();
-  const all = secretServers(call.stateNow());
-  if (all.some(({ id }) => id === hostId)) return await call.backend.keyring();
-  const example = all.find(({ reachable }) => reachable) ?? all[0];
-  const message = `only servers handle the values of secrets, and host ${name} is not a server: run this on ${example?.name ?? 'a server'}`;
-  throw new N3xError('N3X_FORBIDDEN', message);
+function authorise({ caller }: AnyCall, state: ClusterState, name: string): number {
+  for (const need of clusterSecretNeeds(state, name)) caller.require(need);
+  return state.table('secret').get(name)?.changedIndex ?? 0;
 }
 
-/**
- * Requires `secret.deliver` if hosts get the secret as a file. Returns the secret's `changedIndex`, or 0 if it does not
- * exist. The state machine refuses the command if the secret has changed since.
- */
-function authoriseChange({ caller }: AnyCall, secret: Secret | undefined): number {
-  if (secret === undefined) return 0;
-  const { name, hosts, changedIndex } = secret;
-  const need = { action: 'secret.deliver', name, project: projectOf(name), because: 'Hosts get this secret as a file' };
-  if (hosts === 'all' || hosts.length > 0) caller.require(need);
-  return changedIndex;
+/** Throws `N3X_REFUSED` if a backup target needs the secret as a file, and a host would lose it. */
+function keepForTargets(state: ClusterState, secret: Secret, hosts: Secret['hosts'] | undefined): void {
+  const [use] = targetsUsing(state, secret.name);
+  if (use === undefined || (hosts !== undefined && hostsLosing(state, secret, hosts).length === 0)) return;
+  const { name } = use.target;
+  const [what, wayOut] =
+    use.part === 'key'
+      ? ['key', `give the target its own key with \`n3xctl backup target rotate ${name}\``]
+      : ['login', `give the target its own login with \`n3xctl backup target set ${name}\``];
+  const message = `every host needs secret ${secret.name} as the ${what} of backup target ${name}: first ${wayOut}`;
+  throw new N3xError('N3X_REFUSED', message, { details: { name: secret.name } });
 }
 
 /** Polls until the callback returns an empty list or the time is up. Returns the items that are left. */
@@ -130,10 +131,16 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
   const state = call.stateNow();
   const seenIndex = state.index;
   const existing = state.table('secret').get(name);
-  const baseIndex = authoriseChange(call, existing);
+  const baseIndex = authorise(call, state, name);
   const isSame = await hasValue(keyring, existing, value);
+  if (existing !== undefined && isSame === false)
+    call.requireConsent([...(await tryOnTargets(call, name, value)), ...overwriteNotes(state, existing)]);
   const { sealed, dataKey } = seal(state.cluster.id, name, (existing?.version ?? 0) + 1, value);
-  const readers = missingReaders(state, { name, hosts: existing?.hosts ?? [], wraps: [] }, secretUses(state));
+  const readers = missingReaders(
+    state,
+    { ...existing, name, hosts: existing?.hosts ?? [], wraps: [] },
+    secretUses(state),
+  );
   // If the value is unchanged, the command carries no new one. `baseIndex` makes it fail if the secret has changed
   // since.
   const draft =
@@ -143,6 +150,7 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
     name,
     rotate,
     draft,
+    ...(!call.caller.allows(deliverNeed(name)) && { byMember: true }),
     ...(follow === undefined ? {} : { follow }),
   });
   const version = Number(values?.['version']);
@@ -154,8 +162,7 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
     const message = `this request id was already used for version ${version} of secret ${name}, and the secret now has a different value: nothing was done. Use a new id for each change`;
     throw new N3xError('N3X_CONFLICT', message, { details: { name } });
   }
-  const backupTargetNotes = existing === undefined || isSame === true ? [] : changedKeyNotes(state, existing);
-  const notes = [...backupTargetNotes, ...(await lossRiskNotes(call, name))];
+  const notes = await lossRiskNotes(call, name);
   return { changed, index, version, restarts: Number(values?.['restarts']), ...noteLists(notes) };
 }
 
@@ -166,6 +173,7 @@ async function listSecrets(call: Call<'listSecrets'>): Promise<RouteResult<'list
     if (project !== undefined) knownProject(state, project);
     const uses = secretUses(state);
     return [...state.table('secret').all()]
+      .filter(({ name }) => !isTargetSecret(name))
       .filter(({ name }) => (project === undefined || projectOf(name) === project) && call.caller.sees('secret', name))
       .map((secret) => secretView(state, secret, uses));
   });
@@ -179,7 +187,9 @@ async function getSecret(call: Call<'getSecret'>): Promise<RouteResult<'getSecre
 
 /** `GET /v1/secrets/:name/value`. The router has written the audit line. */
 async function revealSecret(call: Call<'revealSecret'>): Promise<RouteResult<'revealSecret'>> {
-  const secret = knownObject(await call.stateFor(call.query.consistency), 'secret', call.params.name);
+  const state = await call.stateFor(call.query.consistency);
+  const secret = knownObject(state, 'secret', call.params.name);
+  authorise(call, state, secret.name);
   const value = await (await serverKeyring(call)).open(secret);
   call.reply.header('cache-control', 'no-store');
   return { name: secret.name, version: secret.version, value: value.toString('base64'), encoding: 'base64' };
@@ -190,17 +200,24 @@ async function deleteSecret(call: Call<'deleteSecret'>): Promise<RouteResult<'de
   const { name } = call.params;
   const state = await call.stateFor('linearizable');
   const secret = state.table('secret').get(name);
-  const baseIndex = authoriseChange(call, secret);
-  const notes = secret === undefined ? [] : withdrawnFileNotes(state, secret, []);
-  return { ...(await call.change({ type: 'secretDelete', name, draft: { baseIndex } })), ...noteFields(notes) };
+  const baseIndex = authorise(call, state, name);
+  if (secret !== undefined) {
+    keepForTargets(state, secret, undefined);
+    call.requireConsent(withdrawalNotes(state, secret, true));
+  }
+  return await call.change({ type: 'secretDelete', name, draft: { baseIndex } });
 }
 
 /** `PUT /v1/secrets/:name/hosts` */
 async function deliverSecret(call: Call<'deliverSecret'>): Promise<RouteResult<'deliverSecret'>> {
   const state = await call.stateFor('linearizable');
   const secret = state.table('secret').get(call.params.name);
-  const notes = secret === undefined ? [] : withdrawnFileNotes(state, secret, call.body.hosts);
-  return { ...(await call.change({ type: 'secretDeliver', ...call.params, ...call.body })), ...noteFields(notes) };
+  if (secret !== undefined) {
+    keepForTargets(state, secret, call.body.hosts);
+    if (!isDelivered(call.body)) call.requireConsent(withdrawalNotes(state, secret, false));
+    else if (!isDelivered(secret)) call.requireConsent(knownValueNotes(state, secret.name));
+  }
+  return await call.change({ type: 'secretDeliver', ...call.params, ...call.body });
 }
 
 /** `POST /v1/recovery-key/draw`: generates a new key and returns it, without storing it. */
@@ -254,9 +271,11 @@ async function unlockSecrets(call: Call<'unlockSecrets'>): Promise<RouteResult<'
     call,
     keys,
   );
-  const locked = lockedSecrets(call.stateNow()).map(({ name }) => name);
-  const unlocked = before.map(({ name }) => name).filter((name) => !locked.includes(name));
-  if (unlocked.length > 0) return { unlocked, locked };
+  const locked = lockedSecrets(call.stateNow());
+  const unlocked = before.filter(({ name }) => !locked.some((one) => one.name === name));
+  const names = (all: readonly Secret[]) =>
+    all.flatMap(({ name, keyOf }) => (isTargetSecret(name) ? ((keyOf && `of backup target ${keyOf}`) ?? []) : name));
+  if (unlocked.length > 0) return { unlocked: names(unlocked), locked: names(locked) };
   throw new N3xError(
     'N3X_REFUSED',
     'this key opens none of the locked secrets: use the recovery key from the time of the backup',

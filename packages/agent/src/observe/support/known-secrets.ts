@@ -6,6 +6,8 @@ import { addEnvironment, allowedFields, mapStrings } from '@n3x/core/api/support
 import { N3xError } from '@n3x/core/base/errors';
 import type { Redactor } from '@n3x/core/base/redaction';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { isTargetSecret } from '@n3x/core/model/secret/secret';
+import { decodeKeys } from '../../backups/keys/stored-keys.ts';
 import { readdir, readFile } from '../../base/disk.ts';
 import { exists } from '../../base/files.ts';
 import type { ConfigFile } from '../../config/schema.ts';
@@ -76,7 +78,11 @@ export async function addClusterSecrets(
   await inSlices(shownObjects(state), (object) => allowedFields(object, redactor));
   await inSlices(state.table('secret').all(), async (secret) => {
     try {
-      redactor.addSecret(await (await keyring()).open(secret));
+      const value = await (await keyring()).open(secret);
+      const stored = isTargetSecret(secret.name) ? decodeKeys(value) : undefined;
+      const { key, credentials, sshKey } = stored?.values ?? {};
+      for (const one of stored ? [key, credentials, sshKey, ...stored.former] : [value])
+        if (one) redactor.addSecret(one);
     } catch (error) {
       if (!(error instanceof N3xError) || error.code !== 'N3X_REFUSED') throw error;
     }

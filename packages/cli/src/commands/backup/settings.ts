@@ -17,16 +17,25 @@ import { formatTime } from '../../sdk/texts/age.ts';
 import { showList } from '../../verbs/listing.ts';
 import type { TargetFiles } from './flags.ts';
 import { projectQuery, repositoryLimits } from './jobs.ts';
+import { readValues, type ValueFlags } from './keys.ts';
 
-type TargetFlags = TargetFiles & { readonly secrets?: boolean };
+type TargetFlags = Partial<TargetFiles> & ValueFlags & { readonly secrets?: boolean };
+
+/** The fields of a request for a target's key and login. */
+async function accessFields(context: Context, flags: TargetFlags) {
+  const { keyFile, credentialsFile, caFile, sshKeyFile, knownHostsFile } = flags;
+  return { keyFile, credentialsFile, caFile, sshKeyFile, knownHostsFile, values: await readValues(context, flags) };
+}
 
 /** `backup target create NAME REPOSITORY`. */
 export async function addTarget(
   context: Context,
   [name = '', repository = '']: readonly string[],
-  { secrets, ...files }: TargetFlags,
+  flags: TargetFlags,
 ): Promise<void> {
   context.refuseStale();
+  const { secrets } = flags;
+  const files = await accessFields(context, flags);
   const answer = await context.call('addBackupTarget', {
     ...repositoryLimits(context),
     params: { name },
@@ -41,13 +50,11 @@ export async function addTarget(
 }
 
 /** `backup target set NAME`. */
-export async function setTarget(
-  context: Context,
-  [name = '']: readonly string[],
-  body: Partial<TargetFlags>,
-): Promise<void> {
+export async function setTarget(context: Context, [name = '']: readonly string[], flags: TargetFlags): Promise<void> {
   context.refuseStale();
-  if (Object.keys(body).length === 0) throw new UsageError('say what to change, for example --key-file PATH');
+  const body = { ...(await accessFields(context, flags)), secrets: flags.secrets };
+  if (Object.values(body).every((one) => one === undefined))
+    throw new UsageError('say what to change, for example --credentials FILE');
   const answer = await context.call('setBackupTarget', { ...repositoryLimits(context), params: { name }, body });
   const text = () => `backup target ${name}: ${answer.changed ? 'changed' : 'unchanged'}\n`;
   await context.show({ name, ...answer }, { names: [name], text });

@@ -11,10 +11,12 @@ const ALL = ['-A, --all-projects', 'list all projects'] as const;
 const BACKUP = ['<backup>', 'id of a backup, or the name of a VM for its newest one'] as const;
 const AT = ['--at <times>', 'times of the day, like 02:30 or 06:00,18:00'] as const;
 const KEEP = ['--keep <rule>', 'what to keep: 7d,4w,12m keeps 7 daily, 4 weekly and 12 monthly backups'] as const;
-const KEY_FILE = ['--key-file <path>', 'the password that encrypts the repository'] as const;
+const KEY_FILE = ['--key-file <path>', 'a file on the hosts with the password of the repository'] as const;
 const NO_SECRETS = ['--no-secrets', "do not let its key open the cluster's secrets"] as const;
 /** For verbs that start a job. They wait for its end by default. */
 const JOB = { until: 'the job has ended', waits: true } as const;
+const FILES_NOTE = `--key, --credentials, --ca, --ssh-key and --known-hosts read a file here, or - for standard input. The options that end in
+-file name a file that you put on every host instead.`;
 const FULL_COPY_NOTE = 'A share on ext4, and a mirror of a stopped VM, need free space in the pool for a full copy.';
 const NEW_VM_NOTE = `The VM gets a new machine id, and new MACs unless its spec names them. Under another name it also gives up fixed
 addresses and host ports. If no host can keep one of its settings, it comes back without that, and a note says how to
@@ -47,6 +49,16 @@ function withCredentialOptions(command: Command): Command {
     .option('--known-hosts-file <path>', "the ssh keys of SFTP servers (default: root's)");
 }
 
+/** Adds the options for a key and a login that n3xctl reads, and that the target then keeps itself. */
+function withValueOptions(command: Command, key: string): Command {
+  return command
+    .option('--key <file>', key)
+    .option('--credentials <file>', 'store the login for S3 or REST: lines of NAME=VALUE')
+    .option('--ca <file>', 'store the CA certificate of the server')
+    .option('--ssh-key <file>', 'store the private ssh key for SFTP')
+    .option('--known-hosts <file>', 'store the ssh keys of the SFTP server');
+}
+
 /** Adds `cluster restore`. */
 export function addClusterRestore(add: AddVerb): void {
   const restore = add({
@@ -77,33 +89,52 @@ function addTargets(add: AddVerb): void {
     name: 'create',
     description: 'add a restic repository, and create it if it is missing',
     examples: [
-      'n3xctl backup target create offsite sftp:backup@vault.example.org:/srv/n3x --key-file /run/n3x/secrets/backup',
-      'n3xctl backup target create cloud s3:s3.example.org/n3x --key-file /run/n3x/secrets/backup --credentials-file /run/n3x/secrets/s3',
+      'n3xctl backup target create nas /mnt/nas/backups',
+      'n3xctl backup target create offsite sftp:backup@vault.example.org:/srv/n3x --ssh-key id_backup --known-hosts known_hosts',
+      'n3xctl backup target create cloud s3:s3.example.org/n3x --credentials s3.env',
+      'n3xctl backup target create old /mnt/old --key-file /run/secrets/restic',
     ],
-    notes:
-      'All files are on the hosts, and every host needs them. Keep a copy of the key elsewhere: nothing can be restored without it.',
+    notes: `The target keeps its key and its login. Save the key from "backup target key": nothing can be restored without it.
+${FILES_NOTE}`,
     load: async () => (await import('./settings.ts')).addTarget,
   })
     .argument('<name>', 'name of the target')
     .argument('<repository>', '/PATH, sftp:USER@HOST:PATH, s3:HOST/BUCKET or rest:https://HOST/PATH')
-    .requiredOption(...KEY_FILE)
     .option('--secrets', "let its key open the cluster's secrets (default)")
     .option(...NO_SECRETS);
-  withCredentialOptions(create);
+  withValueOptions(create, 'store this password of the repository (default: a new, random one)');
+  withCredentialOptions(create.option(...KEY_FILE));
   const set = add({
     name: 'set',
-    description: 'change the files of a target, or whether its key opens the secrets',
-    examples: [
-      'n3xctl backup target set offsite --secrets',
-      'n3xctl backup target set offsite --key-file /run/n3x/secrets/new',
-    ],
+    description: 'change the login of a target, or whether its key opens the secrets',
+    examples: ['n3xctl backup target set offsite --secrets', 'n3xctl backup target set cloud --credentials s3.env'],
+    notes: `Nothing changes unless the new key and login open the repository.
+${FILES_NOTE}`,
     load: async () => (await import('./settings.ts')).setTarget,
   })
     .argument('<target>', 'name of the target')
-    .option(...KEY_FILE)
     .option('--secrets', "let its key open the cluster's secrets")
     .option(...NO_SECRETS);
-  withCredentialOptions(set);
+  withValueOptions(set, 'store another password that the repository has already');
+  withCredentialOptions(set.option(...KEY_FILE));
+  add({
+    name: 'key',
+    description: 'print the key of a target, also of a deleted one',
+    examples: ['n3xctl backup target key nas > nas.key'],
+    notes: 'Keep it away from the hosts. "cluster restore" and restic open the repository with it.',
+    load: async () => (await import('./keys.ts')).showKey,
+  }).argument('<target>', 'name of the target');
+  add({
+    name: 'rotate',
+    description: 'give a target a new key, print it, and remove the former one',
+    destructive: true,
+    work: { until: 'the former key no longer opens the repository', waits: true },
+    examples: ['n3xctl backup target rotate nas > nas.key'],
+    notes: 'All backups stay readable. Save the new key in the place of the former one.',
+    load: async () => (await import('./keys.ts')).rotateKey,
+  })
+    .argument('<target>', 'name of the target')
+    .option('--key <file>', 'the new key (default: a random one)');
   add({
     name: 'list',
     description: 'list the backup targets',
@@ -112,7 +143,7 @@ function addTargets(add: AddVerb): void {
   });
   add({
     name: 'delete',
-    description: 'forget a target; its repository stays as it is',
+    description: 'forget a target; its repository and its key stay',
     destructive: true,
     examples: ['n3xctl backup target delete offsite'],
     load: async () => (await import('./settings.ts')).removeTarget,

@@ -7,7 +7,7 @@ import type { SetView } from '@n3x/core/api/set-routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { sizeProblem } from '@n3x/core/model/secret/secret-limits';
 import type { Context } from '../../invocation/context.ts';
-import { hostsText, secretDetails, secretTable } from '../../output/secret-text.ts';
+import { exposedAdvice, hostsText, secretDetails, secretTable } from '../../output/secret-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { assertAbsent, readingVerbs, showList } from '../../verbs/listing.ts';
 import type { Handler } from '../../verbs/verb.ts';
@@ -112,12 +112,27 @@ export async function list(
 export async function exposed(context: Context): Promise<void> {
   const answer = await secretsOf(context, context.options.project === undefined);
   const items = answer.items.filter(({ exposedBy }) => exposedBy.length > 0);
+  const all = await context.call('listBackupTargets', { query: context.consistency });
+  const targets = all.items.filter(({ exposedBy }) => exposedBy !== undefined);
   await showList(
     context,
     { ...answer, items },
-    items.length > 0 ? ROWS : { ...ROWS, table: () => 'no secret is exposed\n' },
+    items.length > 0
+      ? ROWS
+      : { ...ROWS, table: () => `no secret${targets.length > 0 ? ' of a project' : ''} is exposed\n` },
   );
-  if (items.length > 0) printNotes(context, ['replace each value with `n3xctl secret rotate NAME`']);
+  // The keys come first: with them, a former host could read the new values in the backups.
+  printNotes(context, [
+    ...targets.map(({ name, keys, exposedBy = [] }) => {
+      const login = keys?.own.some((part) => part === 'credentials' || part === 'sshKey');
+      const steps = [
+        ...(keys?.own.includes('key') ? [`run \`n3xctl backup target rotate ${name}\``] : []),
+        ...(login ? [`give a new login to \`n3xctl backup target set ${name}\``] : []),
+      ];
+      return `backup target ${name} is exposed by ${exposedBy.join(', ')}: first ${steps.join(', and ')}`;
+    }),
+    ...items.map((secret) => `${secret.name}: ${exposedAdvice(secret)}`),
+  ]);
 }
 
 /** `secret get NAME`. */

@@ -171,6 +171,8 @@ export const OPERATIONS = {
   listBackupTargets: { method: 'GET', path: '/v1/backup-targets' },
   addBackupTarget: { method: 'PUT', path: '/v1/backup-targets/:name' },
   setBackupTarget: { method: 'POST', path: '/v1/backup-targets/:name/settings' },
+  revealBackupKey: { method: 'GET', path: '/v1/backup-targets/:name/key' },
+  rotateBackupKey: { method: 'POST', path: '/v1/backup-targets/:name/rotate' },
   removeBackupTarget: { method: 'DELETE', path: '/v1/backup-targets/:name' },
   verifyBackupTarget: { method: 'POST', path: '/v1/backup-targets/:name/verify' },
   pruneBackupTarget: { method: 'POST', path: '/v1/backup-targets/:name/prune' },

@@ -85,7 +85,7 @@ function fileWork({ state, current, host, found }: SecretsView): { writes: Secre
   const files = new Map(found.files.map(({ name, valueIndex }) => [name, valueIndex]));
   // A file of an earlier n3xd is known by its missing `valueIndex`.
   const mayChange = (name: string): boolean => current || !files.has(name) || files.get(name) !== undefined;
-  const wanted = [...state.table('secret').all()].filter((secret) => isForHost(secret, host.name));
+  const wanted = [...state.table('secret').all()].filter((secret) => isForHost(secret, host));
   const names = new Set(wanted.map(({ name }) => name));
   const outdated = wanted.filter(({ name, valueIndex }) => files.get(name) !== valueIndex);
   return {

@@ -69,7 +69,11 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     revision: (state: ClusterState): number => {
       const { version } = state.table('secret');
       if (this.#found === undefined) return version;
-      const readers = state.hostsVersion + state.table('backuptarget').version;
+      const targets = state.table('backuptarget');
+      // An agent reads the login of a target only while it has work there.
+      const hasAgentLogins = [...targets.all()].some(({ keys }) => keys?.forAgents !== undefined);
+      const work = hasAgentLogins ? state.table('backup').version + state.table('image').version : 0;
+      const readers = state.hostsVersion + targets.version + work;
       return version + readers + state.table('vm').version + (state.cluster?.modifiedIndex ?? 0);
     },
   };

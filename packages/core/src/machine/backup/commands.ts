@@ -11,15 +11,17 @@ import { z } from 'zod';
 import { leftOutSchema, progressSchema, savedVolumeFields } from '../../model/backup/backup-job.ts';
 import { scheduleChangesSchema, scheduleSettingsSchema } from '../../model/backup/backup-schedule.ts';
 import {
+  loggedSettingsSchema,
   slicesSchema,
   stateResultSchema,
   targetFilesSchema,
+  targetKeysSchema,
   targetSettingsSchema,
 } from '../../model/backup/backup-target.ts';
 import { backupIdSchema, SCHEDULES_MAX } from '../../model/backup/vm-backups.ts';
 import { imageIdSchema } from '../../model/image/image.ts';
 import { annotationsSchema, nameSchema } from '../../model/names.ts';
-import { recipientSchema } from '../../model/secret/secret.ts';
+import { recipientSchema, targetSecretNameSchema } from '../../model/secret/secret.ts';
 import { since } from '../../model/since.ts';
 import { quiesceSchema } from '../../model/snapshot/snapshot.ts';
 import { bootIdentitySchema } from '../../model/vm/boot.ts';
@@ -29,6 +31,7 @@ import { hardwareRevisionSchema } from '../../model/vm/vm-io.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { declaredVolumeSchema, volumeSizeSchema } from '../../model/volume/volume.ts';
 import { hostId, uid } from '../command-fields.ts';
+import { targetSecretSchema } from '../secret/commands.ts';
 
 /** Maximum number of vanished backups that one prune reports. The next one reports more. */
 export const VANISHED_MAX = 256;
@@ -87,14 +90,58 @@ const restore = z.strictObject({
   schedules: since(8, 'omit', z.array(vmNameSchema).max(SCHEDULES_MAX).optional()),
 });
 
+/** New keys of a target, which a server has tried on its repository. */
+const keysDraft = z.strictObject({
+  /** The target as that server saw it. The command is refused if it has changed since. */
+  base: z.strictObject({
+    settings: targetSettingsSchema,
+    keys: targetKeysSchema.optional(),
+    recipient: recipientSchema.optional(),
+  }),
+  settings: targetSettingsSchema,
+  keys: targetKeysSchema,
+  recipient: recipientSchema.optional(),
+  /** The secrets that `keys` names. */
+  values: z.array(targetSecretSchema).min(1).max(2),
+  isNewKey: z.boolean(),
+});
+
 /** Commands about backups, exports and imports. */
 export const BACKUP_COMMANDS = [
   z.strictObject({
     type: z.literal('backupTargetAdd'),
     name: target,
-    settings: targetSettingsSchema,
+    settings: loggedSettingsSchema,
     /** What the host has read from the repository. A retry does not read it again. */
-    draft: since(7, 'omit', z.strictObject({ recipient: recipientSchema.optional() }).optional()),
+    draft: since(
+      7,
+      'omit',
+      z
+        .strictObject({
+          recipient: recipientSchema.optional(),
+          /** Its secret is from a `backupKeysStore`. */
+          keys: since(9, 'refuse', targetKeysSchema.optional()),
+          /** The secret from which those keys were taken over. */
+          replaces: since(9, 'refuse', targetSecretNameSchema.optional()),
+        })
+        .optional(),
+    ),
+  }),
+  /** Stores the keys of a target that is about to be added, so that no repository exists before its key does. */
+  z.strictObject({ type: z.literal('backupKeysStore'), target, value: targetSecretSchema }),
+  /** Gives a target the key, login and files that an admin has asked for. */
+  z.strictObject({ type: z.literal('backupTargetKeys'), name: target, draft: keysDraft }),
+  /** The same, on the leader's own initiative. */
+  z.strictObject({ type: z.literal('backupKeysRenew'), name: target, draft: keysDraft }),
+  /** An admin has read the key in `secret`, the former keys are gone from the repository, or the leader's work has failed. */
+  z.strictObject({
+    type: z.literal('backupKeysReport'),
+    name: target,
+    secret: targetSecretNameSchema.optional(),
+    report: z.discriminatedUnion('type', [
+      z.strictObject({ type: z.enum(['seen', 'retired']) }),
+      z.strictObject({ type: z.literal('failed'), message: z.string().max(512) }),
+    ]),
   }),
   /**
    * Changes a target. `recipient` is the public key with which secrets are sealed for it. With null, the target no

@@ -18,6 +18,9 @@ export function checkBackups(state: ClusterState, found: string[]): void {
       found.push(`backup schedule ${name} has no target`);
     if (findProject(state, projectOf(name)) === undefined) found.push(`backup schedule ${name} has no project`);
   }
+  for (const { name, settings, keys } of targets.all()) {
+    if (settings.keyFile === undefined && !keys?.own.includes('key')) found.push(`backup target ${name} has no key`);
+  }
   const jobs = [...state.table('backup').all()].filter((job) => isActive(job) && job.target !== undefined);
   const running = jobs.filter((job) => job.state === 'running');
   for (const { name, target = '', source = target } of jobs)

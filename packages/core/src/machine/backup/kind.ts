@@ -6,6 +6,7 @@ import { kind } from '../kind.ts';
 import { BACKUP_COMMANDS } from './commands.ts';
 import { applyRestoreInPlace } from './in-place.ts';
 import { checkBackups } from './invariants.ts';
+import { applyKeysReport, applyKeysStore, applyTargetKeys } from './keys.ts';
 import { applyMaintenance, applyTestDue } from './maintenance.ts';
 import {
   applyBackupBoot,
@@ -35,6 +36,10 @@ export const BACKUP = kind({
   rules: {
     backupTargetAdd: { since: 5, needs: 'govern', apply: applyTargetAdd },
     backupTargetSet: { since: 7, needs: 'govern', apply: applyTargetSet },
+    backupTargetKeys: { since: 9, needs: 'govern', apply: applyTargetKeys },
+    backupKeysStore: { since: 9, needs: 'server', apply: applyKeysStore },
+    backupKeysRenew: { since: 9, needs: 'server', apply: applyTargetKeys },
+    backupKeysReport: { since: 9, needs: 'server', apply: applyKeysReport },
     backupTargetRemove: { since: 5, needs: 'govern', apply: applyTargetRemove },
     backupTargetVerify: { since: 5, needs: 'govern', apply: applyRepositoryJob },
     backupTargetPrune: { since: 6, needs: 'govern', apply: applyRepositoryJob },

@@ -16,6 +16,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
+import { claimKeys, dropAgentKeys, dropKeys, keysChangedMeanwhile, unusedKeys } from './keys.ts';
 import { putSchedule } from './maintenance-record.ts';
 import { cancelMaintenance, endJob } from './progress.ts';
 import { markUntidy } from './prunes.ts';
@@ -39,6 +40,8 @@ function alreadyExists(
   if (paths.length === 0) return unchanged();
   let how = `change it with \`n3xctl backup ${what} set\``;
   if (paths.includes('target') && !inForce(state, 7)) how = 'remove it first, which keeps its backups';
+  if (paths.includes('keyFile') && state.table('backuptarget').get(name)?.keys?.own.includes('key'))
+    how = 'it has its own key, so leave the key file out';
   if (paths.includes('repository')) {
     const lines = commandsText('backup target create NEW ...', 'backup schedule set SCHEDULE --target NEW');
     how = `for another repository, run ${lines}. The old backups stay in ${name}`;
@@ -58,7 +61,15 @@ export function applyTargetAdd(tx: Transaction, { name, settings, draft }: Backu
   const sameRepository = [...targets.all()].find((one) => one.settings.repository === settings.repository);
   if (sameRepository !== undefined)
     return no(ERROR_CODES.conflict, `backup target ${sameRepository.name} has this repository: use that`);
-  tx.put({ kind: 'backuptarget', name, settings, ...draft, createdAtMs: tx.atMs, modifiedIndex: tx.index });
+  const { replaces, ...found } = draft ?? {};
+  const { keys } = found;
+  if (keys !== undefined && !unusedKeys(tx.state).some((one) => one.name === keys.secret))
+    return keysChangedMeanwhile(name);
+  tx.put({ kind: 'backuptarget', name, settings, ...found, createdAtMs: tx.atMs, modifiedIndex: tx.index });
+  if (keys !== undefined) {
+    claimKeys(tx, name, keys);
+    dropKeys(tx, replaces);
+  }
   tx.event({ kind: 'backuptarget', name }, 'Created', `backups may go to ${settings.repository}`);
   return done();
 }
@@ -70,6 +81,8 @@ export function applyTargetAdd(tx: Transaction, { name, settings, draft }: Backu
 export function applyTargetSet(tx: Transaction, command: BackupCommand<'backupTargetSet'>): Verdict {
   const before = tx.state.table('backuptarget').get(command.name);
   if (before === undefined) return unknownTarget(command.name);
+  // The host has not seen that the target now has keys, on which its recipient depends.
+  if (before.keys !== undefined && command.recipient !== null) return keysChangedMeanwhile(command.name);
   const { recipient: known, ...target } = before;
   const { name, files, recipient = known } = command;
   const next = { ...target, settings: withFiles(target.settings, files), ...(recipient && { recipient }) };
@@ -102,6 +115,7 @@ export function applyTargetRemove(tx: Transaction, { name }: BackupCommand<'back
     return no(ERROR_CODES.refused, message, { name });
   }
   tx.delete(target);
+  dropAgentKeys(tx, target);
   for (const prune of jobs) endJob(tx, prune, { ok: false, message: 'its target was removed' });
   for (const vm of [...tx.state.vms()]) {
     const rest = withFailure(tx, vm, name);

@@ -76,7 +76,7 @@ export function distrust(tx: Transaction, host: Omit<FormerHost, 'compromised'>)
   if (!rememberHost(tx, host, true)) return unchanged(values);
   const targets = targetReaders(state).map(({ target }) => target);
   if (targets.length > 0) {
-    const advice = 'replace each by a target with a new repository, and then rotate the secrets';
+    const advice = 'run `n3xctl backup target rotate` for each, change its login, and then rotate the secrets';
     tx.event(
       { kind: 'host', name },
       'SecretsExposed',

@@ -9,8 +9,10 @@ import {
   sealedSchema,
   sealKeysSchema,
   secretHostsSchema,
+  targetSecretNameSchema,
   wrapSchema,
 } from '../../model/secret/secret.ts';
+import { since } from '../../model/since.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId } from '../command-fields.ts';
 
@@ -27,6 +29,12 @@ const wraps = z.array(wrapSchema).max(WRAPS_PER_COMMAND);
  */
 const baseIndex = z.int().min(0);
 
+/** A new secret of a backup target. */
+export const targetSecretSchema = z.strictObject({ name: targetSecretNameSchema, sealed: sealedSchema, wraps });
+export type NewTargetSecret = z.infer<typeof targetSecretSchema>;
+
+const anyName = z.union([name, since(9, 'refuse', targetSecretNameSchema)]);
+
 /**
  * Commands about secrets. `draft` holds what the proposing host has prepared for the request, and differs between its
  * retries.
@@ -41,6 +49,8 @@ export const SECRET_COMMANDS = [
     name,
     follow: onNewVersionSchema.optional(),
     rotate: z.boolean(),
+    /** The user may not deliver secrets to hosts. */
+    byMember: since(9, 'omit', z.literal(true).optional()),
     draft: z.strictObject({ baseIndex, value: z.strictObject({ sealed: sealedSchema, wraps }).optional() }),
   }),
   z.strictObject({ type: z.literal('secretDelete'), name, draft: z.strictObject({ baseIndex }) }),
@@ -49,7 +59,7 @@ export const SECRET_COMMANDS = [
   /** Adds the wraps that are still wanted, and drops all that are not. */
   z.strictObject({
     type: z.literal('secretWrap'),
-    secrets: z.array(z.strictObject({ name, valueIndex: z.int(), wraps })).max(SECRETS_PER_COMMAND),
+    secrets: z.array(z.strictObject({ name: anyName, valueIndex: z.int(), wraps })).max(SECRETS_PER_COMMAND),
   }),
   // Sets the public half of the recovery key, which can open the secrets. An existing one is replaced only with
   // `replace`.

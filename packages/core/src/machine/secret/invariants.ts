@@ -1,5 +1,5 @@
 /** Invariants of secrets. */
-import { NO_HOST_ID, readerOf } from '../../model/secret/secret.ts';
+import { isTargetSecret, NO_HOST_ID, readerOf } from '../../model/secret/secret.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -16,12 +16,14 @@ export function checkSecrets(state: ClusterState, found: string[]): void {
   for (const name of [
     ...secretUses(state).keys(),
     ...ipmiSecrets,
+    ...[...state.table('backuptarget').all()].flatMap(({ keys }) => [keys?.secret ?? [], keys?.forAgents ?? []].flat()),
     ...[...state.table('vmset').all()].flatMap(secretsOfSet),
   ]) {
     if (secrets.get(name) === undefined) found.push(`secret ${name} is in use, but does not exist`);
   }
   for (const { name, wraps, toldHostIds } of secrets.all()) {
-    if (findProject(state, projectOf(name)) === undefined) found.push(`secret ${name} has no project`);
+    if (!isTargetSecret(name) && findProject(state, projectOf(name)) === undefined)
+      found.push(`secret ${name} has no project`);
     const ids = wraps.map(({ hostId }) => hostId);
     if (new Set(wraps.map(readerOf)).size < ids.length) found.push(`secret ${name} has two wraps for one reader`);
     for (const id of ids.filter((one) => one !== NO_HOST_ID)) {

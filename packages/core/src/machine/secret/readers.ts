@@ -4,16 +4,18 @@
  * wrap. The recovery key and backup targets are readers too, with the `hostId` `NO_HOST_ID`.
  */
 
+import { isActive } from '../../model/backup/backup-job.ts';
 import type { Host } from '../../model/host/host.ts';
+import { imageState } from '../../model/image/image.ts';
 import { moveTargetId } from '../../model/move/move.ts';
-import { NO_HOST_ID, readerOf, type Secret, type Wrap } from '../../model/secret/secret.ts';
+import { isForHost, NO_HOST_ID, readerOf, type Secret, type Wrap } from '../../model/secret/secret.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { SecretUses } from './uses.ts';
 
 /** A host, the recovery key or a backup target, with its newest recipient. */
 export type Reader = Omit<Wrap, 'key'>;
-type Readable = Pick<Secret, 'name' | 'hosts' | 'wraps'>;
+type Readable = Pick<Secret, 'name' | 'hosts' | 'wraps' | 'keyOf'>;
 
 function isInRaftGroup({ membership }: Host): boolean {
   return membership === 'voter' || membership === 'learner';
@@ -43,14 +45,31 @@ export function isRecoverable(state: ClusterState, { wraps }: Secret): boolean {
   return wraps.some(({ hostId, recipient }) => hostId === NO_HOST_ID && recipient === state.cluster?.recoveryRecipient);
 }
 
+/** The hosts that have work in a backup target: a job, or a template to restore. */
+export function hostsAtWork(state: ClusterState, target: string): number[] {
+  const jobs = [...state.table('backup').all()].filter(
+    (job) => isActive(job) && [job.target, job.source].includes(target),
+  );
+  const lostTemplates = [...state.table('image').all()].filter(
+    (image) => image.backups?.some((one) => one.target === target) && imageState(image) === 'lost',
+  );
+  return [...jobs, ...lostTemplates.flatMap(({ copies }) => copies)].map(({ hostId }) => hostId);
+}
+
 /**
- * Returns the hosts that may read a secret: all but agents, the hosts that run or are receiving its VMs, and the hosts
- * that it is delivered to.
+ * Returns the hosts that may read a secret: all but agents, the hosts that run or are receiving its VMs, the hosts that
+ * it is delivered to, and those that need it for their work in a backup target.
  */
 function entitledHosts(state: ClusterState, secret: Readable, uses: SecretUses): Host[] {
-  if (secret.hosts === 'all') return [...state.hosts()];
+  if (secret.hosts === 'all' && secret.keyOf === undefined) return [...state.hosts()];
   const ofVms = new Set((uses.get(secret.name) ?? []).flatMap((vm) => [vm.assignment?.hostId, moveTargetId(vm)]));
-  const others = [...[...ofVms].map((id) => state.host(id)), ...secret.hosts.map((name) => state.hostByName(name))];
+  const target = [...state.table('backuptarget').all()].find(({ keys }) => keys?.forAgents === secret.name);
+  const atWork = target === undefined ? [] : hostsAtWork(state, target.name);
+  const named = secret.hosts === 'all' ? [] : secret.hosts.flatMap((name) => state.hostByName(name) ?? []);
+  const others = [
+    ...[...ofVms, ...atWork].map((id) => state.host(id)),
+    ...named.filter((one) => isForHost(secret, one)),
+  ];
   return [...new Set([...nonAgentHosts(state), ...others])]
     .filter((host) => host !== undefined)
     .sort((a, b) => a.id - b.id);

@@ -4,17 +4,20 @@
  * encrypted for each reader (`wraps`), and the secret's `changedIndex` as that host saw it (`baseIndex`).
  */
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Secret } from '../../model/secret/secret.ts';
+import { isDelivered, type Secret } from '../../model/secret/secret.ts';
 import { PROJECT_SECRETS_MAX, SECRETS_MAX } from '../../model/secret/secret-limits.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { bmcSecretRefusal } from '../host/power-method.ts';
+import { inForce } from '../in-force.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
+import { accessChanged } from '../user/grants.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { targetsUsing } from './cluster-uses.ts';
 import type { SecretCommand } from './commands.ts';
 import { isLocked, rewrapped } from './readers.ts';
 import { secretsIn, secretsOfSet, secretUses } from './uses.ts';
@@ -96,6 +99,8 @@ export function applySecretSet(tx: Transaction, command: SecretCommand<'secretSe
     follow: command.follow ?? existing?.follow ?? 'restart',
     hosts: existing?.hosts ?? [],
     ...(existing?.droppedHosts && { droppedHosts: existing.droppedHosts }),
+    ...(command.byMember && { byMember: true }),
+    ...(existing?.keyOf !== undefined && targetsUsing(state, name).length > 0 && { keyOf: existing.keyOf }),
     wraps: [],
     toldHostIds: [],
     exposedBy: [],
@@ -147,6 +152,8 @@ export function applySecretDeliver(tx: Transaction, command: SecretCommand<'secr
     hosts,
     changedIndex: tx.index,
   });
+  // From now on only admins give it to VMs, so requests that were allowed before must be checked again.
+  if (inForce(tx.state, 9) && !isDelivered(secret)) accessChanged(tx);
   const where = hosts === 'all' ? 'all hosts' : hosts.join(', ') || 'no host';
   tx.event({ kind: 'secret', name }, 'Changed', `is a file on ${where}`);
   return done();

@@ -1,8 +1,10 @@
-/** Backup targets: restic repositories. The log has the names of key files, and never their content. */
+/** Backup targets: restic repositories. A target keeps its key and its login as a secret, or names files on the hosts. */
 import { z } from 'zod';
 import { collectionMarkSchema } from '../collection/collection.ts';
 import { nameSchema } from '../names.ts';
-import { recipientSchema } from '../secret/secret.ts';
+import { recipientSchema, targetSecretNameSchema } from '../secret/secret.ts';
+import { since } from '../since.ts';
+import { vmNameSchema } from '../vm/vm-name.ts';
 import { backupIdSchema } from './vm-backups.ts';
 
 const HOST = String.raw`(?:[A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:.]+\])`;
@@ -28,7 +30,7 @@ export function sftpLogin(repository: string): Partial<Record<'user' | 'host' | 
  */
 export function repositoryProblem(text: string): string | undefined {
   if (/^(?:rest:|s3:).*@|^sftp:(?:\/\/)?[^/:@]+:[^/@]+@/.test(text)) {
-    return 'the repository must not contain a user with a password, because every host stores it: put them into the file of --credentials-file';
+    return 'the repository must not contain a user with a password, because every host stores it: put them into the file of --credentials';
   }
   if (text.length <= 512 && [...SFTP_FORMS, ...OTHER_FORMS].some((form) => form.test(text))) return undefined;
   return 'a repository is /ABSOLUTE/PATH, sftp:USER@HOST:PATH, sftp://USER@HOST:PORT//PATH, s3:HOST/BUCKET or rest:https://HOST/PATH';
@@ -46,8 +48,8 @@ export const targetSettingsSchema = z.strictObject({
     const message = repositoryProblem(text);
     if (message !== undefined) context.addIssue({ code: 'custom', message });
   }),
-  /** The password of the repository. */
-  keyFile: fileSchema,
+  /** The password of the repository. Without this file, the target has its own key. */
+  keyFile: fileSchema.optional(),
   /** Lines of `NAME=VALUE` for S3 and REST. */
   credentialsFile: fileSchema.optional(),
   /** Certificates of the authorities that the server's certificate may come from. */
@@ -58,11 +60,51 @@ export const targetSettingsSchema = z.strictObject({
 /** The settings that an admin gives a target. */
 export type TargetSettings = z.infer<typeof targetSettingsSchema>;
 
+/** The settings in a command. Before command format 9, every target has a key file. */
+export const loggedSettingsSchema = since(9, 'refuse', targetSettingsSchema, ({ keyFile }) => keyFile === undefined);
+
+/** The settings with which a host outside of any cluster opens a repository. */
+export const fileSettingsSchema = targetSettingsSchema.required({ keyFile: true });
+
 /** The key and credential files of a target, for an update. An omitted file stays unchanged. */
 export const targetFilesSchema = targetSettingsSchema.omit({ repository: true }).partial();
 
 /** The fields that name those files. */
 export const TARGET_FILES = targetFilesSchema.keyof().options;
+
+/** What a host needs to open a repository. A target keeps each part itself, or names its file in the field `PARTFile`. */
+export const targetPartSchema = z.enum(['key', 'credentials', 'ca', 'sshKey', 'knownHosts']);
+export type TargetPart = z.infer<typeof targetPartSchema>;
+export const TARGET_PARTS = targetPartSchema.options;
+
+/** What the cluster holds of a target's key and login. */
+export const targetKeysSchema = z.strictObject({
+  /** The secret with the values, and with the target's former keys. Each change stores a new one. */
+  secret: targetSecretNameSchema,
+  /** Identifies the repository that these keys were tried on. */
+  masterHash: z.string().regex(/^[0-9a-f]{16}$/),
+  /** The parts that have no file. */
+  own: z.array(targetPartSchema).max(TARGET_PARTS.length),
+  /** The private parts whose files are delivered secrets, with the versions that `secret` has copies of. */
+  copied: z
+    .array(z.strictObject({ part: targetPartSchema, name: vmNameSchema, valueIndex: z.int() }))
+    .max(TARGET_PARTS.length),
+  /** The secret for agent hosts: the login, and a password that opens the repository but none of the secrets in it. */
+  forAgents: targetSecretNameSchema.optional(),
+  /** Set while nobody has read a key that n3x has generated. */
+  unseen: z.literal(true).optional(),
+  /**
+   * Set after a change of the key, until the repository has a state for the new key, and has lost the passwords of this
+   * many former keys.
+   */
+  retiring: z.int().min(0).optional(),
+});
+export type TargetKeys = z.infer<typeof targetKeysSchema>;
+
+/** Whether the cluster knows a target's key, so that it can keep the key from agent hosts. */
+export function holdsKey(keys: Pick<TargetKeys, 'own' | 'copied'> | undefined): boolean {
+  return keys !== undefined && (keys.own.includes('key') || keys.copied.some(({ part }) => part === 'key'));
+}
 
 /** Returns the server part of a repository's address, with the user for SFTP. It is empty for a local path. */
 export function serverOf(repository: string): string {
@@ -73,7 +115,8 @@ export function serverOf(repository: string): string {
 
 /** Returns the settings with the given files replaced. */
 export function withFiles(settings: TargetSettings, files: z.infer<typeof targetFilesSchema>): TargetSettings {
-  return { ...settings, ...files, keyFile: files.keyFile ?? settings.keyFile };
+  const keyFile = files.keyFile ?? settings.keyFile;
+  return { ...settings, ...files, ...(keyFile !== undefined && { keyFile }) };
 }
 
 /** The result of a job's attempt to store the cluster's state as of the log index `index`. */
@@ -94,10 +137,14 @@ export const backupTargetSchema = z.strictObject({
   name: nameSchema,
   settings: targetSettingsSchema,
   /**
-   * The public half of a key for secrets that is derived from the target's repository. Absent if the target must not be
-   * able to open secrets.
+   * The public half of a key for secrets. That is derived from the repository, and from the target's key if the cluster
+   * holds it. Absent if the target must not be able to open secrets.
    */
   recipient: recipientSchema.optional(),
+  /** Absent while the target uses only files that its admin manages. */
+  keys: targetKeysSchema.optional(),
+  /** Why the leader's last work on its keys has failed. */
+  keyFailure: z.string().max(512).optional(),
   /** The last attempt to store a copy of the cluster's state in it. */
   state: stateResultSchema.extend({ atMs: z.number() }).optional(),
   /** Present while the repository may hold data that nothing needs. `hostId` is the host that should prune it. */

@@ -72,10 +72,21 @@ export const vmSecretsSchema = z
   .max(VM_SECRETS_MAX)
   .refine((names) => new Set(names).size === names.length, 'a secret is named twice');
 
+/**
+ * The name of a secret that belongs to a backup target. No project can be called `_target`, so no VM, grant or route
+ * for secrets can name it.
+ */
+export const targetSecretNameSchema = z.string().regex(/^_target\.[0-9a-f]{16}$/);
+
+/** Whether a secret belongs to a backup target, and not to a project. Users see nothing of it. */
+export function isTargetSecret(name: string): boolean {
+  return name.startsWith('_target.');
+}
+
 /** A secret. Only its newest version is kept. */
 export const secretSchema = z.strictObject({
   kind: z.literal('secret'),
-  name: vmNameSchema,
+  name: z.union([vmNameSchema, targetSecretNameSchema]),
   version: z.int().min(1),
   createdAtMs: z.number(),
   /** When this version was set. */
@@ -92,6 +103,10 @@ export const secretSchema = z.strictObject({
    * them.
    */
   droppedHosts: z.array(nameSchema).max(SECRET_HOSTS_MAX).optional(),
+  /** The backup target that has used this value as its key or login. The mark outlasts the target, as its backups do. */
+  keyOf: nameSchema.optional(),
+  /** Set if this value came from a user who may not deliver secrets to hosts. */
+  byMember: z.literal(true).optional(),
   sealed: sealedSchema,
   /** At most one per reader. */
   wraps: z.array(wrapSchema),
@@ -102,7 +117,16 @@ export const secretSchema = z.strictObject({
 });
 export type Secret = z.infer<typeof secretSchema>;
 
-/** Whether a host gets the secret as a file. */
-export function isForHost({ hosts }: Pick<Secret, 'hosts'>, host: string): boolean {
-  return hosts === 'all' || hosts.includes(host);
+/** Whether any host gets the secret as a file. */
+export function isDelivered({ hosts }: Pick<Secret, 'hosts'>): boolean {
+  return hosts === 'all' || hosts.length > 0;
+}
+
+/** Whether a host gets the secret as a file. An agent never gets the key or the login of a backup target that way. */
+export function isForHost(
+  { hosts, keyOf }: Pick<Secret, 'hosts' | 'keyOf'>,
+  { name, settings }: { readonly name: string; readonly settings: { readonly role: string } },
+): boolean {
+  if (keyOf !== undefined && settings.role === 'agent') return false;
+  return hosts === 'all' || hosts.includes(name);
 }

@@ -193,7 +193,8 @@ function targetsCard(rows: readonly TargetView[]): View {
       columns: [
         { head: 'Name', cell: (one) => one.name },
         { head: 'Repository', classes: 'prose', cell: (one) => code(one.settings?.repository) ?? dim('hidden') },
-        actionColumn<TargetView>(({ name }) =>
+        actionColumn<TargetView>(({ name }) => [
+          formButton({ label: 'Change key', needs: 'backuptarget.rotate', form: (forms) => forms.rotateTarget(name) }),
           action({
             label: 'Delete',
             needs: 'backuptarget.remove',
@@ -205,7 +206,7 @@ function targetsCard(rows: readonly TargetView[]): View {
             },
             run: () => call('removeBackupTarget', { params: { name } }),
           }),
-        ),
+        ]),
       ],
     }),
   );

@@ -71,7 +71,11 @@ const recoveredVolumes: Check = ({ subject: { running } }) => {
 const targets: Check = async (survey) => {
   const state = survey.subject.running?.state;
   if (state === undefined) return [];
-  const fileResults = await Promise.all([...state.table('backuptarget').all()].map((one) => targetFiles(survey, one)));
+  const fileResults = await Promise.all(
+    [...state.table('backuptarget').all()].map((one) =>
+      targetFiles(survey, one, state.hostByName(survey.subject.config.name)?.settings.role === 'agent'),
+    ),
+  );
   const targetResults = [...state.table('backuptarget').all()].flatMap((target) => {
     const found = [...targetWarnings(target)].map(({ message }) => warn(`backup target ${target.name}: ${message}`));
     return found.length > 0 ? found : ok('no job has reported damage in a backup target, or a failed prune');

@@ -199,7 +199,16 @@ function optionsByKind(program: Command): Record<DeclaredKind, [name: string, op
           required: true,
           help: '/PATH, sftp:USER@HOST:PATH, s3:HOST/BUCKET or rest:https://HOST/PATH',
         },
-        ...verbOptions('backup target create', { secrets: null }),
+        ...verbOptions('backup target create', {
+          secrets: null,
+          // A flake is public in the Nix store.
+          key: null,
+          credentials: null,
+          ca: null,
+          sshKey: null,
+          knownHosts: null,
+          keyFile: { help: 'a file with the password of the repository (default: the target has its own key)' },
+        }),
       ],
     ],
     backupschedule: [
