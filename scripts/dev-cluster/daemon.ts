@@ -40,7 +40,8 @@ export class Daemon {
         nix: { nixpkgs: guest, microvm: guest, extra_config: nixConfig() },
         metrics: { listen: this.metricsAddress },
         log: { level: 'info', format: 'json' },
-        ...Object.fromEntries(pools.map((path) => ['[pools]', { name: 'default', path }])),
+        // The volumes end with the run anyway.
+        '[pools]': { name: 'default', allow_tmpfs: true, ...(pools[0] !== undefined && { path: pools[0] }) },
       }),
     );
   }
@@ -119,7 +120,7 @@ function nixConfig(): string {
   return `substituters =\n${hasBuildUsers ? '' : 'sandbox = false\nbuild-users-group =\n'}`;
 }
 
-type Table = Readonly<Record<string, string | readonly string[]>>;
+type Table = Readonly<Record<string, string | boolean | readonly string[]>>;
 
 /** Tables of strings as TOML. JSON strings are also valid in TOML. */
 function toml(tables: Readonly<Record<string, Table>>): string {

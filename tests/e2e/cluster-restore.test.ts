@@ -100,7 +100,7 @@ async function replaceSpare(t: Test, fresh: Cluster, key: string, copy: string):
 
   const sinceMs = Date.now();
   const at = new Date(sinceMs + 5_000).toISOString().slice(11, 19);
-  await ok(desk, 'vm update off --label tier=none');
+  await ok(desk, 'vm update off --label tier=none --yes');
   await ok(desk, `backup schedule set nightly --time-zone UTC --at ${at}`);
   const job = await until('the nightly backup has ended', SLOW_MS, async () =>
     (await items<JobView>(desk, 'backup job list')).find((one) => one.schedule === 'nightly' && one.endedAtMs),

@@ -118,7 +118,7 @@ t.test('a new set gets the kept volume of the former one', async (t) => {
   await ok(['vm', 'restart', 'kv-0', '--wait', '--timeout', '150s']);
   const uid = (await first.vm('kv-0')).volumes?.[0]?.uid ?? '';
   await ok(['vm', 'delete', 'kv', '--keep-volumes', '--wait']);
-  await create('kv', first.name, flags);
+  await create('kv', first.name, [...flags, '--yes']);
   await stop('kv-0');
   t.match(await first.ctl(['volume', 'attach', uid, 'kv-0']), {
     code: 0,

@@ -126,7 +126,7 @@ await t.test('after twenty snapshots and a live migration, it has its data and t
 });
 
 await t.test('it mounts a new disk with the command that n3xctl prints', async (t) => {
-  const { stderr } = await n1.run(n3xctl('volume create db data:32M:/data'), { timeoutMs });
+  const { stderr } = await n1.run(n3xctl('volume create db data:32M:/data --yes'), { timeoutMs });
   const [, mount = 'exit 1'] = /run in the guest: (.*)/.exec(stderr) ?? [];
   await inside('db', `until ${mount}; do sleep 1; done; echo noted >/data/note; sync`);
   db = { ...db, note: 'noted' };

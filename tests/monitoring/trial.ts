@@ -45,7 +45,7 @@ async function form(cluster: Cluster, tokenFile: string, dataPaths: readonly str
     const second = path === undefined ? '' : `, { name = "${DATA_POOL}", path = "${path}", reserve = "1M" }`;
     targets.push(`127.0.0.1:${await testPort()}`);
     await host.configure(`labels = { name = "${host.name}" }\ncapacity = { vcpu = 8 }
-pools = [{ name = "default", path = "${pool}", reserve = "1M" }${second}]
+pools = [{ name = "default", path = "${pool}", reserve = "1M", allow_tmpfs = true }${second}]
 metrics = { listen = "${targets.at(-1)}", token_file = "${tokenFile}" }`);
   };
   for (const host of cluster.hosts) await prepare(host);

@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import { Cluster, outputOf } from '../cluster.ts';
+import { Cluster, outputOf, until } from '../cluster.ts';
 import { formRemote, HEAD, stoppedVms, Workspace } from './workspace.ts';
 
 const cluster = await Cluster.create(1);
@@ -57,6 +57,24 @@ await t.test('a forced replacement deletes no data after delete_data was taken o
   t.equal(await ctl('volume list -q'), before);
   await tofu.write('main.tf', HEAD + all('delete_data = true'));
   t.match(await tofu.ok('apply'), /is deleted with its data.*2 added, 0 changed, 2 destroyed/s);
+});
+
+await t.test('a replacement does not start empty beside its kept volume', async (t) => {
+  const disk = (from = '') => `volumes {\n name = "data"\n size_mib = 16\n${from}\n}`;
+  const tofu = await applied(vm('returner', '', disk()));
+  const created = async () => (await host.vm('returner')).volumes?.find((one) => one.created)?.uid;
+  const uid = await until('the volume is created', 30_000, created);
+  const refusal = [/starts empty.*accept = \["VolumeStartsEmpty"\]/];
+  t.match(errorsIn(await tofu.run('plan -replace=n3x_vm.it')), refusal);
+  await tofu.ok('destroy');
+  t.match(errorsIn(await tofu.run('plan')), refusal);
+  await tofu.write('main.tf', HEAD + vm('returner', '', disk(`from = "${uid}"`)));
+  await tofu.ok('apply');
+  t.equal(await created(), uid);
+  await tofu.write('main.tf', HEAD + vm('returner', 'accept = ["VolumeStartsEmpty"]', disk()));
+  await tofu.ok('apply -replace=n3x_vm.it');
+  t.not((await host.vm('returner')).volumes?.[0]?.uid, uid);
+  t.match(await tofu.ok('plan'), 'No changes.');
 });
 
 await t.test('what tofu cannot create again is not replaced', async (t) => {

@@ -88,7 +88,7 @@ await t.test('it is restored in place, and after its deletion', async (t) => {
 
 await t.test('after its release, systemd restarts it with its data in plain files', async (t) => {
   const host = await hostOfWiki();
-  await ctl(n1, 'vm release wiki');
+  await ctl(n1, 'vm release wiki --yes');
   t.has(await bootsOn(host), { image: 5, share: 5 });
   t.equal(
     await sh(host, `cd ${DIRECTORY}; ! mountpoint -q persist && stat -c %F var.img && ls -A persist`),

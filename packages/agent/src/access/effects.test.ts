@@ -42,7 +42,8 @@ async function shop(t: Teardown) {
 t.test('scaling needs the rights for the VMs that go or come', async (t) => {
   const lab = await shop(t);
   const ci = lab.as(lab.user('ci', { role: 'deploy', project: 'shop' }));
-  const scale = (ask: typeof ci, replicas: number, set = 'dbs') => ask('POST', `sets/shop.${set}/scale`, { replicas });
+  const scale = (ask: typeof ci, replicas: number, set = 'dbs') =>
+    ask('POST', `sets/shop.${set}/scale?accept=all`, { replicas });
   t.equal(await scale(ci, 0), 'vm.delete shop.dbs-0');
   t.same([await scale(ci, 3), await scale(ci, 1)], [200, 200], 'no VM had these places yet');
   lab.set('shop.ps', { ...PLAIN, priority: 100 });

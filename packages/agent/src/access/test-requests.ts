@@ -27,7 +27,8 @@ function http(method: string, path: string, body?: unknown): TestRequest {
   return {
     text: `${method} ${path} ${JSON.stringify(body) ?? ''}`,
     send: async (user) => {
-      const answer = await user.ask(method, `/v1/${path}`, body);
+      // The user consents to everything, so that only rights and protections stand in the way.
+      const answer = await user.ask(method, `/v1/${path}${path.includes('?') ? '&' : '?'}accept=all`, body);
       return { status: answer.status, details: JSON.stringify(answer.at('error.details') ?? {}) };
     },
   };

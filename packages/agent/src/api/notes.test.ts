@@ -67,14 +67,8 @@ t.test('changed VMs and sets', async (t) => {
     projects: ['default'],
     mappings: [{ type: 'folder', host: 'n2', path: `/srv/${name}/` }],
   }));
-  const sharing = (name: string) => ({
-    source: { kind: 'inline', shares: [{ name, mountPoint: '/media' }] },
-    placement: { host: 'n1' },
-  });
   await root('POST', '/v1/collections/folders/apply', { objects });
   t.has(state.table('device').get('films')?.mappings[0], { path: '/srv/films' });
-  vm('media', sharing('films'));
-  await update('DevicesReplaced', 'media', sharing('songs'));
   const uid = data.vm('db');
   const db = {
     kind: 'vm',
@@ -127,7 +121,9 @@ t.test('the other kinds', async (t) => {
   const declared = { kind: 'backupschedule', name: 'nightly', ...schedule };
   await agree('NoVmSelected', declared, 'PUT backup-schedules/nightly', schedule);
   const keep = { days: 2 };
-  await agree('BackupsExpireSooner', { ...declared, keep }, 'POST backup-schedules/nightly/settings', { keep });
+  await agree('BackupsExpireSooner', { ...declared, keep }, 'POST backup-schedules/nightly/settings?accept=all', {
+    keep,
+  });
   must({ type: 'backupTargetAdd', name: 'far', settings: { ...settings, repository: '/none/far' } });
   for (const [code, field, value] of [
     ['BackupCopiesEnd', 'copyTo', 'far'],
@@ -202,11 +198,13 @@ t.test('the verbs for volumes and members name what they end', async (t) => {
   lab.must({ type: 'volumeSet', uid: uidOf('db'), changes: { replicateSeconds: 300 } });
   t.strictSame(await codes('POST', `volumes/${uidOf('db')}/detach`), ['ReplicasEnd']);
   const volume = { name: 'data', sizeMib: 64, mountPoint: '/data' };
-  t.strictSame((await lab.root('POST', '/v1/vms/db/volumes', volume)).at('ended.noteCodes'), ['FailoverEnds']);
+  t.strictSame((await lab.root('POST', '/v1/vms/db/volumes?accept=VolumeStartsEmpty', volume)).at('ended.noteCodes'), [
+    'FailoverDefaultEnds',
+  ]);
 
   const template = { source: { kind: 'inline', volumes: [volume] } };
   await codes('POST', 'sets', { name: 'kv', template, replicas: 1 });
   settle(lab.cluster);
   lab.must({ type: 'volumeSet', uid: uidOf('kv-0'), changes: { snapshotSeconds: 3600 } });
-  t.strictSame(await codes('DELETE', 'vms/kv-0'), ['SnapshotsEnd']);
+  t.strictSame(await codes('DELETE', 'vms/kv-0?accept=SnapshotsEnd'), ['SnapshotsEnd']);
 });

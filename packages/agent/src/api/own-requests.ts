@@ -37,6 +37,8 @@ export async function sendOwnRequest(
       const outgoing = httpRequest({
         createConnection: () => clientEnd,
         method,
+        // A commit with harms has waited for its approval. Its steps are not judged singly, because a later one may
+        // make up for an earlier one, as when a schedule and its VMs get a new label.
         path: `${path.replace(':name', name)}?accept=all${isDryRun ? '&dryRun=true' : ''}`,
         headers: { host: 'n3x', 'content-type': 'application/json', [TIMEOUT_HEADER]: String(REQUEST_TIMEOUT_MS) },
         signal,

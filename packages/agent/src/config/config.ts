@@ -342,7 +342,7 @@ const POOL_RESERVE_MIB = 1024;
 function poolsOf(pools: ConfigFile['pools'], fallbackPath: string, absolute: (path: string) => string): PoolSettings[] {
   const defaultPool: ConfigFile['pools'][number] = { name: DEFAULT_POOL, type: 'directory' };
   const all = pools.some(({ name }) => name === DEFAULT_POOL) ? pools : [defaultPool, ...pools];
-  return all.map(({ name, path, capacity, reserve, overcommit, replicate, replicas, type }) => ({
+  return all.map(({ name, path, capacity, reserve, overcommit, replicate, replicas, type, allow_tmpfs }) => ({
     name,
     path: path === undefined ? fallbackPath : absolute(path),
     ...(capacity === undefined ? {} : { capacityMib: capacity }),
@@ -350,6 +350,7 @@ function poolsOf(pools: ConfigFile['pools'], fallbackPath: string, absolute: (pa
     ...(overcommit === undefined ? {} : { overcommit }),
     ...(replicate === undefined ? {} : { replicateSeconds: replicate }),
     ...(replicas === undefined ? {} : { replicas }),
+    ...(allow_tmpfs === true && { allowsTmpfs: true }),
     ...(type === 'drbd' || type === 'rbd' ? { mirror: type } : {}),
   }));
 }

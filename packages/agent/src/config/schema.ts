@@ -264,6 +264,7 @@ export const fileSchema = z.strictObject({
         overcommit: poolOvercommitSchema.optional(),
         replicate: replicaInterval.optional(),
         replicas: replicaCountSchema.optional(),
+        allow_tmpfs: z.boolean().optional(),
       }).refine((pool) => pool.path !== undefined || pool.name === DEFAULT_POOL, {
         path: ['path'],
         message: `a pool needs a path; only ${DEFAULT_POOL} has a default`,

@@ -82,8 +82,11 @@ function driftText(state: ClusterState, follow: Follow): string {
 function approvalOf(follow: Follow): FollowView['approval'] {
   const { change } = follow;
   const remainingSteps = change && !change.approved && !goesBack(change) ? change.steps.slice(change.applied) : [];
-  if (change && remainingSteps.some(needsApproval))
-    return { commit: change.commit, reason: remainingSteps.some(({ deletes }) => deletes) ? 'deletes' : 'startsEmpty' };
+  if (change && remainingSteps.some(needsApproval)) {
+    const startsEmpty = remainingSteps.some(({ items }) => items.some((one) => one.startsEmpty));
+    const reason = remainingSteps.some(({ deletes }) => deletes) ? 'deletes' : startsEmpty ? 'startsEmpty' : 'harms';
+    return { commit: change.commit, reason };
+  }
   const failure = lastFailure(follow);
   return failure?.result === 'rewritten' ? { commit: failure.commit, reason: 'rewritten' } : null;
 }
@@ -182,9 +185,9 @@ function objectViews(state: ClusterState, { deployed, change, strays, collection
   for (const { collection, items } of appliedSteps)
     for (const one of items) upsert(one, collection, { commit, drift: null });
   for (const { collection, items, interrupts, deletes } of goesBack(change) ? [] : steps.slice(applied)) {
-    for (const { action, fields, startsEmpty, ...one } of items)
+    for (const { action, fields, startsEmpty, harms, ...one } of items)
       upsert(one, collection, {
-        pending: { action, fields, interrupts, deletes, ...(startsEmpty && { startsEmpty }) },
+        pending: { action, fields, interrupts, deletes, ...(startsEmpty && { startsEmpty }), ...(harms && { harms }) },
       });
   }
   return [...views.values()];

@@ -11,6 +11,7 @@ import type { Terminal } from '../terminal/terminal.ts';
 interface Context {
   readonly terminal: Terminal;
   readonly options: { readonly yes?: true };
+  readonly agreed: Set<string>;
   restartClock(): void;
 }
 
@@ -47,7 +48,8 @@ export async function agree(context: Context, warning: string, name: string, yes
 }
 
 /** Like {@link agree}, for the harms that n3xd has found. Without a terminal, it throws their refusal. */
-export async function agreeToHarms(context: Context, consequences: readonly Consequence[]): Promise<void> {
+export async function agreeToHarms(context: Context, harms: readonly Consequence[]): Promise<void> {
+  const consequences = harms.filter(({ message }) => !context.agreed.has(message));
   if (consequences.length === 0 || context.options.yes === true) return;
   if (context.terminal.stdin.isTTY !== true) {
     const message = printable(`nothing was changed: ${consequencesText(consequences)}`);
@@ -55,4 +57,5 @@ export async function agreeToHarms(context: Context, consequences: readonly Cons
   }
   const lines = consequences.map(({ message }) => `  ${printable(message)}`);
   await agree(context, ['If you continue:', ...new Set(lines)].join('\n'), 'yes', false);
+  for (const { message } of consequences) context.agreed.add(message);
 }

@@ -66,6 +66,8 @@ export class Context {
   readonly hasColours: boolean;
   /** The value of `--timeout`, in ms. */
   readonly timeoutMs: number | undefined;
+  /** The harms that the user has accepted at the terminal, by their messages. */
+  readonly agreed = new Set<string>();
   readonly #namedProject: string | undefined;
   readonly #clients: ApiClient[] = [];
   readonly #shownNotes = new Set<string>();

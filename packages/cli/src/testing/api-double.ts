@@ -23,6 +23,8 @@ export interface SeenRequest {
   readonly operation: OperationId;
   readonly params: Readonly<Record<string, string>>;
   readonly query: Readonly<Record<string, unknown>>;
+  /** The codes in the parameter `accept`. */
+  readonly accept: readonly string[];
   readonly body: unknown;
   readonly requestId: string | undefined;
   readonly timeoutMs: number;
@@ -209,13 +211,15 @@ function readRequest(request: IncomingMessage, response: ServerResponse, text: s
     if (match === null) continue;
     const values = Object.fromEntries(names.map((name, i) => [name, decodeURIComponent(match[i + 1] ?? '')]));
     const params = check(route.params, values);
-    const query = check(route.query, Object.fromEntries(url.searchParams));
+    const { accept, ...parameters } = Object.fromEntries(url.searchParams);
+    const query = check(route.query, parameters);
     const body = check(route.body, text === '' ? undefined : JSON.parse(text));
     const id = request.headers[REQUEST_ID_HEADER];
     return {
       operation,
       params: Object.fromEntries(Object.entries(params ?? {}).map(([name, value]) => [name, String(value)])),
       query: query ?? {},
+      accept: accept?.split(',') ?? [],
       body,
       requestId: typeof id === 'string' ? id : undefined,
       timeoutMs: Number(request.headers[TIMEOUT_HEADER]),

@@ -51,6 +51,7 @@ async function setUp(t: Test, objects: object[] = [], actions: Record<string, Pl
   }));
   api.on('exportObjects', () => ({ ...LIST, items }));
   api.on('listVms', () => ({ ...LIST, items: [] }));
+  api.on('listVolumes', () => ({ ...LIST, items: [] }));
   api.on('listImages', () => ({ ...LIST, items: [] }));
   api.on('can', () => ({ allowed: true, message: '', policies: [] }));
   api.on('applyCollection', () => ({ changed: true, index: 2 }));
@@ -227,6 +228,34 @@ t.test('data is deleted only with delete_data', async (t) => {
   );
   await destroy(VOLUME, task({}));
   t.same(api.seen('deleteVolume'), []);
+});
+
+t.test('a harm fails the plan and the apply, unless the resource accepts it', async (t) => {
+  const { api, task, fresh } = await setUp(t, [{ kind: 'vm', ...vm() }]);
+  const harming = (action: Planned['action'], code: string) => {
+    const facts = { fields: [], drift: false, restarts: false, placements: [], notes: ['a harm'], noteCodes: [code] };
+    const objects = [{ kind: 'vm' as const, name: 'it', action, ...facts }];
+    api.on('planCollection', () => ({ collection: 'tofu', id: '0'.repeat(14), index: 1, objects }));
+  };
+  harming('change', 'BackupsEnd');
+  const config = vm({}, { labels: { owner: 'ann' } });
+  const applying = (values: Values) =>
+    apply(VM, task(vm()), { config: values, planned: { ...STORED, ...values } }, () => undefined);
+  const refusal = { code: 'N3X_REFUSED', message: /^vm it: a harm\. .* accept = \["BackupsEnd"\]/ };
+  await t.rejects(plan(VM, task(vm()), config), refusal);
+  await t.rejects(applying(config), refusal);
+  t.equal(api.seen('applyCollection').length, 0);
+  const accepting = { ...config, accept: ['BackupsEnd'] };
+  await plan(VM, task(vm()), accepting);
+  api.on('applyCollection', () => Promise.reject(apiError('N3X_DRIVER', 'far enough')));
+  await t.rejects(applying(accepting), { code: 'N3X_DRIVER' });
+  t.strictSame(api.seen('applyCollection')[0]?.accept, ['BackupsEnd']);
+  t.strictSame((await read(VM, task({ ...vm(), accept: ['BackupsEnd'] })))?.['accept'], ['BackupsEnd']);
+
+  harming('create', 'VolumeStartsEmpty');
+  api.on('listVolumes', () => ({ ...LIST, items: [makeVolume({ vm: null, formerVm: 'it' })] }));
+  fresh.cluster.clearCache();
+  await t.rejects(plan(VM, fresh, vm()), { message: /accept = \["VolumeStartsEmpty"\]/ });
 });
 
 t.test('a volume follows a restore, and recreated volumes', async (t) => {

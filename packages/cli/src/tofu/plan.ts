@@ -1,9 +1,13 @@
 /** Plans a change for OpenTofu. The planned state is the configuration itself, so an apply can always match it. */
+
 import { isDeepStrictEqual } from 'node:util';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { harmsIn } from '@n3x/core/model/consent';
 import { checkNeeds } from './needs.ts';
 import { hasNamesake } from './read.ts';
 import { type ResourceType, settingsIn, stateKey } from './resource-types.ts';
+import { requireAccepted } from './resources/consent.ts';
+import { replacementHarms } from './resources/guests.ts';
 import { fullName, type Named, showNotes, type Task } from './resources/resource.ts';
 import { parseSettings } from './values/check.ts';
 import { toTofu } from './values/convert.ts';
@@ -60,14 +64,37 @@ async function replacingPathsOf(type: ResourceType, task: Task, config: Values):
     task.warn(`${type.kind} ${task.id} is replaced, because an update would be refused: ${notes[0]}`);
     return paths;
   }
+  requireAccepted(`${type.kind} ${task.id}`, harmsIn(preview), assumed.accept);
   // A refusal is only a warning at this stage, because other resources of this run may remove its cause.
   showNotes(task, `${type.kind} ${task.id}${isRefused ? ' would be refused now' : ''}`, preview);
   return [];
 }
 
+function isGuest({ kind }: ResourceType): boolean {
+  return kind === 'vm' || kind === 'vmset';
+}
+
+/** Rejects a new VM or set that would start empty beside kept volumes, unless it accepts that. */
+async function checkKeptVolumes(type: ResourceType, task: Task, config: Values): Promise<void> {
+  const settings = isGuest(type) && isKnown(config) ? settingsIn(type, config) : undefined;
+  if (settings === undefined) return;
+  const id = fullName(settings);
+  // One list serves all new guests, while a preview is a request for each.
+  const { items } = await task.cluster.volumes().catch((error: unknown) => {
+    if (error instanceof N3xError && error.code === ERROR_CODES.forbidden) return { items: [] };
+    throw error;
+  });
+  if (!items.some(({ vm, formerVm }) => vm === null && formerVm?.startsWith(id))) return;
+  requireAccepted(
+    `${type.kind} ${id}`,
+    harmsIn((await type.preview?.({ ...task, id }, settings)) ?? {}),
+    settings.accept,
+  );
+}
+
 /** Rejects settings that n3xd tolerates in a stored VM or set but refuses in a new one, such as broken user-data. */
 async function checkAsNew(type: ResourceType, task: Task, config: Values): Promise<void> {
-  if (type.kind !== 'vm' && type.kind !== 'vmset') return;
+  if (!isGuest(type)) return;
   const assumed = settingsIn(type, fillUnknowns(config, task.state));
   if (assumed === undefined) return;
   // Preview the settings under an unused name, so that n3xd checks them as those of a new object.
@@ -90,6 +117,9 @@ async function checkReplacement(type: ResourceType, task: Task, config: Values):
   await checkNeeds(type, task, config);
   await checkAsNew(type, task, config);
   await type.checkDelete?.(task);
+  if (!isGuest(type)) return;
+  const accept = [config['accept']].flat().filter((code) => typeof code === 'string');
+  requireAccepted(`${type.kind} ${task.id}`, await replacementHarms(task, config), accept);
 }
 
 /**
@@ -99,10 +129,9 @@ async function checkReplacement(type: ResourceType, task: Task, config: Values):
 async function checkCreation(type: ResourceType, task: Task, config: Values): Promise<void> {
   type.checkNew?.(config);
   const state = task.cluster.states.get(stateKey(type, config));
-  if (state === undefined) return;
-  const old = { ...task, id: String(state['id']), state };
-  if ((await type.find(old)) !== undefined && !(await hasNamesake(type, old)))
-    await checkReplacement(type, old, config);
+  const old = state && { ...task, id: String(state['id']), state };
+  const replaces = old !== undefined && (await type.find(old)) !== undefined && !(await hasNamesake(type, old));
+  await (replaces ? checkReplacement(type, old, config) : checkKeptVolumes(type, task, config));
 }
 
 /**

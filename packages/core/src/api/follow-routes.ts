@@ -55,8 +55,11 @@ export const followViewSchema = z.object({
   /**
    * The commit that a user can approve now. `deletes`: it deletes objects. `rewritten`: it has rewritten the Git
    * history. `startsEmpty`: it gives an object an empty volume, although a former guest has left a volume behind.
+   * `harms`: it has other consequences that need consent.
    */
-  approval: z.object({ commit: commitSchema, reason: z.enum(['deletes', 'rewritten', 'startsEmpty']) }).nullable(),
+  approval: z
+    .object({ commit: commitSchema, reason: z.enum(['deletes', 'rewritten', 'startsEmpty', 'harms']) })
+    .nullable(),
   /** The current period in which its maintenance window is open, or else the next such period. */
   opening: openingSchema.nullable(),
   /** The outcomes of its latest commits, oldest first. */
@@ -93,10 +96,10 @@ export const followDetailSchema = followViewSchema.extend({
       collection: collectionNameSchema,
       /**
        * What the pending commit has yet to do to the object. `interrupts` means that a guest restarts or stops, which
-       * waits for the maintenance window. `deletes` and `startsEmpty` wait for an approval.
+       * waits for the maintenance window. `deletes`, `startsEmpty` and `harms` wait for an approval.
        */
       pending: followItemSchema
-        .pick({ action: true, fields: true, startsEmpty: true })
+        .pick({ action: true, fields: true, startsEmpty: true, harms: true })
         .extend({ interrupts: z.boolean(), deletes: z.boolean() })
         .nullable(),
     }),

@@ -9,6 +9,7 @@ import { hasDrift, isGuest, rolledBackBuild } from '../machine/follow/guests.ts'
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
+import { isHarm } from '../model/consent.ts';
 import {
   FOLLOW_NOTES_MAX,
   FOLLOW_TEXT_MAX,
@@ -74,9 +75,13 @@ export function renameNotes(
 
 /** Limits the notes to the number and length that a follow stores, the most serious first. */
 export function limitedNotes(notes: readonly FollowNote[]): FollowNote[] {
-  const rank = ({ code }: FollowNote) => (code === STARTS_EMPTY ? 0 : levelOf(code) === 'warning' ? 1 : 2);
+  const rank = ({ code }: FollowNote) => (isHarm(code) ? 0 : levelOf(code) === 'warning' ? 1 : 2);
   return notes
     .toSorted((a, b) => rank(a) - rank(b))
     .slice(0, FOLLOW_NOTES_MAX)
-    .map((one) => ({ ...one, message: clip(one.message, FOLLOW_TEXT_MAX) }));
+    .map((one) => ({
+      ...one,
+      message: clip(one.message, FOLLOW_TEXT_MAX),
+      ...(levelOf(one.code) === 'warning' && { isWarning: true as const }),
+    }));
 }

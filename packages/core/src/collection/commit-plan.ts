@@ -15,6 +15,7 @@ import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { withKeptFields } from '../machine/vm/rollback.ts';
 import { needsBuild } from '../machine/vm/spec-changes.ts';
+import { codesOf, harmsIn } from '../model/consent.ts';
 import {
   CHANGE_LENGTH_MAX,
   type CommitPlan,
@@ -24,6 +25,7 @@ import {
   type FollowItem,
   type FollowNote,
   type FollowStep,
+  ITEM_HARMS_MAX,
   isAmong,
   UNATTENDED_SINCE,
 } from '../model/follow/follow.ts';
@@ -161,8 +163,19 @@ function itemOf(
   const fields = planned.fields.slice(0, 4).map(({ path }) => path.slice(0, 128));
   const text = JSON.stringify(declared);
   const getsEmptyVolume = inForce(state, UNATTENDED_SINCE) && planned.noteCodes?.includes('VolumeStartsEmpty') === true;
+  const harms = codesOf(harmsIn(planned))
+    .filter((code) => code !== 'VolumeStartsEmpty')
+    .slice(0, ITEM_HARMS_MAX);
   if (action === 'create' || action === 'change' || action === 'take')
-    return { kind, name, action, fields, text, ...(getsEmptyVolume && { startsEmpty: true }) };
+    return {
+      kind,
+      name,
+      action,
+      fields,
+      text,
+      ...(getsEmptyVolume && { startsEmpty: true }),
+      ...(harms.length > 0 && { harms }),
+    };
   // The object already matches the commit. If it has drifted from its last apply, somebody has made the same change by
   // hand. Only an apply ends that drift, so plan a `take`, which changes no setting.
   const object = findDeclarable(state, planned);

@@ -79,7 +79,7 @@ t.test('an image-based VM gets a disk without a restart', async (t) => {
 
 t.test('a first volume leaves a running VM its failover, until an apply finds it stopped', async (t) => {
   const { lab, file, plan, apply } = running([]);
-  t.ok(plan(file(DATA)).shown?.noteCodes?.includes('FailoverEnds'));
+  t.ok(plan(file(DATA)).shown?.noteCodes?.includes('FailoverDefaultEnds'));
   apply(file(DATA));
   t.same([lab.db.spec.failover, plan(file(DATA)).writes], ['restart', false]);
   lab.stop();

@@ -11,8 +11,23 @@ export const HARMS = [
   'SecretLost',
   'SecretKnown',
   'BackupsEnd',
+  'BackupCopiesEnd',
+  'BackupChecksEnd',
+  'BackupsExpireSooner',
   'RulesEnd',
   'PeerNotCompared',
+  'ReplicasEnd',
+  'SnapshotsEnd',
+  'PlacementEnds',
+  'FailoverEnds',
+  'DataDisposable',
+  'EvacuationLosesWrites',
+  'VolumesDeleted',
+  'SnapshotsDeleted',
+  'FilesHidden',
+  'VolumeStartsEmpty',
+  'VolumeOutdated',
+  'TargetMisplaced',
 ] as const satisfies readonly NoteCode[];
 
 /** A harm as clients get it. A newer n3xd may send unknown codes. */

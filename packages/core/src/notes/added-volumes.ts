@@ -1,7 +1,7 @@
 /** Notes on the volumes that a new spec adds to an existing VM. */
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import type { Note } from '../model/note.ts';
-import { bootOf, type VmSpec } from '../model/vm/vm.ts';
+import { bootOf, type VmSpec, type Volume } from '../model/vm/vm.ts';
 import { smallDiskNotes } from '../model/volume/root-disk.ts';
 
 /**
@@ -15,16 +15,20 @@ function hasFilesAt(spec: VmSpec, path: string): boolean {
   );
 }
 
-/**
- * Yields notes on the volumes that `after` adds: a root disk that is too small, or a mount that hides existing files.
- */
-export function* addedVolumeNotes(before: VmSpec, after: VmSpec): Generator<Note> {
-  for (const volume of volumeSpecs(after)) {
-    const { name, mountPoint } = volume;
-    if (volumeSpecs(before).some((one) => one.name === name)) continue;
-    yield* smallDiskNotes(volume);
-    if (mountPoint === undefined || !hasFilesAt(before, mountPoint)) continue;
-    const message = `volume ${name} starts empty, and hides any files that the guest has in ${mountPoint}: to keep using them, mount it elsewhere first, and copy them`;
-    yield { code: 'FilesHidden', message };
-  }
+function addedVolumes(before: VmSpec, after: VmSpec): Volume[] {
+  return volumeSpecs(after).filter(({ name }) => !volumeSpecs(before).some((one) => one.name === name));
+}
+
+/** Returns a note for each volume that `after` adds, and mounts where the guest may have files. */
+export function hiddenFileNotes(before: VmSpec, after: VmSpec): Note[] {
+  return addedVolumes(before, after).flatMap(({ name, mountPoint }) => {
+    if (mountPoint === undefined || !hasFilesAt(before, mountPoint)) return [];
+    const message = `volume ${name} hides any files that the guest has in ${mountPoint}: to keep using them, mount it elsewhere first, and copy them`;
+    return { code: 'FilesHidden', message };
+  });
+}
+
+/** Returns notes on the volumes that `after` adds: a root disk that is too small, or a mount that hides files. */
+export function addedVolumeNotes(before: VmSpec, after: VmSpec): Note[] {
+  return [...addedVolumes(before, after).flatMap(smallDiskNotes), ...hiddenFileNotes(before, after)];
 }

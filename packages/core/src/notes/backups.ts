@@ -88,7 +88,10 @@ export function targetSecretsNotes(before: BackupTarget, { recipient, settings }
 /** Returns the notes for a new or changed schedule. */
 export function scheduleNotes(state: ClusterState, before: BackupSchedule | undefined, after: BackupSchedule): Note[] {
   const notes = before === undefined ? [] : [...endedDutyNotes(before, after)];
-  if (before !== undefined && keepsFewerBackups(before, after.settings))
+  // More times of the day push out only the backups that a retention counts singly, or by the hour.
+  const { keep, at } = after.settings;
+  const countsEach = (keep.last ?? keep.hours) !== undefined;
+  if (before !== undefined && keepsFewerBackups(before, countsEach ? { keep, at } : { keep }))
     notes.push({ code: 'BackupsExpireSooner', message: 'it deletes its existing backups sooner' });
   const all = [...vmsOfProject(state, projectOf(after.name))];
   const deselected = all.filter((vm) => before && selects(before, vm) && !selects(after, vm)).map(({ name }) => name);

@@ -2,9 +2,11 @@
 import { unmatchedSelector } from '../machine/network/rules.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { interfacesOf } from '../machine/vm/reallocation.ts';
 import type { Network } from '../model/network/network.ts';
-import { ruleText, selectorWords } from '../model/network/network-rule.ts';
+import { fits, ruleText, selectorWords } from '../model/network/network-rule.ts';
 import type { Note } from '../model/note.ts';
+import type { Vm } from '../model/vm/vm.ts';
 
 /** Returns the settings that a guest gets from its network, for comparing two versions of the network. */
 function guestSettings({ spec }: Network): unknown {
@@ -31,9 +33,27 @@ function vlanNotes(state: ClusterState, before: Network | undefined, { name, spe
   return [{ code: 'BehindRouter', message }];
 }
 
+/** Returns a note if a network with VMs no longer enforces its rules, or no longer limits where a VM may connect. */
+function endedRuleNotes(state: ClusterState, { spec: old }: Network, { name, spec }: Network): Note[] {
+  const enforced = ({ rules, open }: Network['spec']) => (open === true ? undefined : rules);
+  const before = enforced(old);
+  const after = enforced(spec);
+  if (before === undefined || same(before, after) || state.indexes.networkUses(name) === 0) return [];
+  if (after === undefined) return [{ code: 'RulesEnd', message: `network ${name} allows all connections` }];
+  const isLimited = (vm: Vm, rules: typeof before) => rules.some(({ from, outside }) => outside && fits(vm, from));
+  const opened = [...state.vms()].filter(
+    (vm) =>
+      interfacesOf(vm.spec).some(({ network }) => network === name) && isLimited(vm, before) && !isLimited(vm, after),
+  );
+  // It names no VM, because these may belong to other projects.
+  const message = `no rule of network ${name} limits the connections to the outside of ${opened.length} of its VMs any more: \`n3xctl network acl allow\` adds a rule, and keeps the others`;
+  return opened.length === 0 ? [] : [{ code: 'RulesEnd', message }];
+}
+
 /** Returns the notes for a new or changed network. */
 export function networkNotes(state: ClusterState, before: Network | undefined, after: Network): Note[] {
   const notes = vlanNotes(state, before, after);
+  if (before !== undefined) notes.push(...endedRuleNotes(state, before, after));
   if (before !== undefined && !same(guestSettings(before), guestSettings(after)))
     notes.push({
       code: 'AddressesStay',

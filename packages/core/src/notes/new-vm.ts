@@ -9,9 +9,10 @@ import type { Note } from '../model/note.ts';
 import type { Boot } from '../model/vm/boot.ts';
 import { isMachineVolume, machineVolumes } from '../model/vm/boot-limits.ts';
 import { DEFAULT_READINESS } from '../model/vm/health.ts';
-import { type InlineSource, isDisposableSpec, type VmSpec, type Volume } from '../model/vm/vm.ts';
+import { type InlineSource, isDisposableSpec, type Power, type VmSpec, type Volume } from '../model/vm/vm.ts';
 import { smallDiskNotes } from '../model/volume/root-disk.ts';
 import { otherMachineNotes } from './image.ts';
+import { keptVolumeNotes } from './kept-volumes.ts';
 import { specNotes } from './spec.ts';
 import { startOrderNotes } from './start-order.ts';
 import { emptyMemberNotes } from './successors.ts';
@@ -22,22 +23,6 @@ import { emptyMemberNotes } from './successors.ts';
  */
 export function liveMigrationObstacle(state: ClusterState, spec: VmSpec): string | undefined {
   return state.hostCount > 1 && spec.placement.host === undefined ? specObstacle(spec) : undefined;
-}
-
-/**
- * Yields a note for each new volume that starts empty, although a former VM of the same name has left its data behind.
- */
-function* emptyVolumeNotes(state: ClusterState, vm: string, volumes: readonly Volume[]): Generator<Note> {
-  const fresh = volumes.filter(({ from }) => from === undefined).map(({ name }) => name);
-  if (fresh.length === 0) return;
-  for (const { formerVm, name, uid, deleting } of state.table('volume').all()) {
-    if (formerVm !== vm || !fresh.includes(name) || deleting === true) continue;
-    const wayOut = `add "from: ${uid}" in a file, volumes.${name}.from = "${uid}" in a flake, or from=${uid} to --volume`;
-    yield {
-      code: 'VolumeStartsEmpty',
-      message: `volume ${name} starts empty: for the data of the former ${vm}, ${wayOut}`,
-    };
-  }
 }
 
 /** Yields notes for an image-based VM whose first disk is an existing volume. */
@@ -97,10 +82,11 @@ function* imageBasedNotes(
 }
 
 /** All notes for a new VM or set. It need not exist in `state`. */
-export function newVmNotes(state: ClusterState, name: string, spec: VmSpec): Note[] {
+export function newVmNotes(state: ClusterState, name: string, spec: VmSpec, power?: Power): Note[] {
   const { source } = spec;
-  if (source.kind !== 'inline') return [...specNotes(state, spec), ...startOrderNotes(state, name, spec)];
-  const notes = [...emptyVolumeNotes(state, name, source.volumes), ...source.volumes.flatMap(smallDiskNotes)];
+  const kept = keptVolumeNotes(state, name, spec, power);
+  if (source.kind !== 'inline') return [...kept, ...specNotes(state, spec), ...startOrderNotes(state, name, spec)];
+  const notes = [...kept, ...source.volumes.flatMap(smallDiskNotes)];
   if (source.boot !== undefined) notes.push(...imageBasedNotes(state, name, spec, source, source.boot));
   notes.push(...specNotes(state, spec), ...startOrderNotes(state, name, spec));
   // User networking is the default, so it is worth a note only to somebody who has asked for high availability.

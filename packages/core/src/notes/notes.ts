@@ -30,7 +30,7 @@ import { changeNotes, grownVolumeNotes, specOf } from './vm-change.ts';
 function guestNotes(state: ClusterState, before: Vm | VmSet | undefined, after: Vm | VmSet, rebuild: boolean): Note[] {
   const spec = specOf(after);
   const gaps = newGapNotes(state, before, after);
-  if (before === undefined) return [...newVmNotes(state, after.name, spec), ...gaps];
+  if (before === undefined) return [...newVmNotes(state, after.name, spec, after.power), ...gaps];
   const grown = grownVolumeNotes(before, after);
   if (!rebuild && same(specOf(before), spec)) return grown;
   const fixedFlake = rebuild && same(specOf(before).source, spec.source) ? fixedFlakeNotes(after.name, spec) : [];

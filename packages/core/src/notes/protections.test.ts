@@ -121,7 +121,7 @@ t.test('volumes that end the failover of a running VM get one note, with the way
   const before = cluster.db;
   const spec = { ...before.spec, disposable: false, failover: 'restart' } as const;
   const notes = notesOn(cluster.state, before, { ...before, spec }).filter(({ code }) => code.startsWith('Failover'));
-  t.match(notes, [{ code: 'FailoverEnds', message: /volumes are only there.*vm update db --max-loss 15m/ }]);
+  t.match(notes, [{ code: 'FailoverDefaultEnds', message: /volumes are only there.*vm update db --max-loss 15m/ }]);
   t.equal(notes.length, 1);
 });
 

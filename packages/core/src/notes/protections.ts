@@ -128,7 +128,12 @@ function* endedFailover(state: ClusterState, name: string, before: Vm, after: Vm
   const endedText = `${name} no longer starts on another host by itself when its host is lost`;
   const wayOut = `because its volumes are only there. On a pool with snapshots, \`n3xctl vm update ${name} --max-loss 15m\` replicates them for a failover`;
   const isForVolumes = needsNoReplica(state, before) && !needsNoReplica(state, after);
-  yield { code: 'FailoverEnds', message: isForVolumes ? `${endedText}, ${wayOut}` : endedText };
+  // Nobody has asked for the failover that a VM without data has by default, so its end is no harm.
+  const wasAsked = (before.spec.failover ?? before.spec.maxLossSeconds) !== undefined || !isForVolumes;
+  yield {
+    code: wasAsked ? 'FailoverEnds' : 'FailoverDefaultEnds',
+    message: isForVolumes ? `${endedText}, ${wayOut}` : endedText,
+  };
 }
 
 /**

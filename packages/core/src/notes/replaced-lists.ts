@@ -9,8 +9,6 @@ import { VM_LISTS } from '../model/vm/vm-lists.ts';
 
 /** Maximum number of items that a note names. */
 const NAMED_MAX = 4;
-/** The flags whose replaced lists have their own note. */
-const FLAGS_WITH_OWN_NOTE = ['device', 'share'];
 
 /**
  * Formats the items of `before` if a non-empty list has replaced all of them. Otherwise undefined: a user who has
@@ -30,7 +28,7 @@ function lostLabels(before: VmSpec['labels'], after: VmSpec['labels']): string |
 
 /** Returns a note for each list that a change of a VM or set has replaced. */
 export function replacedVmLists(name: string, before: VmSpec, after: VmSpec): Note[] {
-  return VM_LISTS.flatMap(({ flag, noun, names }) => {
+  return VM_LISTS.flatMap(({ flag, noun, names, dropping }) => {
     // The two lists of labels are compared with their values, and all others by the names of their items.
     const lost =
       flag === 'label'
@@ -38,7 +36,7 @@ export function replacedVmLists(name: string, before: VmSpec, after: VmSpec): No
         : flag === 'require'
           ? lostLabels(before.placement.requireLabels, after.placement.requireLabels)
           : lostText(names(before), names(after));
-    if (lost === undefined || FLAGS_WITH_OWN_NOTE.includes(flag)) return [];
+    if (lost === undefined || dropping !== undefined) return [];
     const message = `${name} loses its ${noun} (${lost}): --${flag} replaces the list, while --add-${flag} keeps the others`;
     return { code: 'ListReplaced', message };
   });

@@ -5,11 +5,13 @@ import { inForce } from '../machine/in-force.ts';
 import { portClaims } from '../machine/network/cluster-ports.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { volumeSpecs } from '../machine/volume/volumes.ts';
+import type { Host } from '../model/host/host.ts';
 import { parseAddress } from '../model/network/ip.ts';
 import type { Note, NoteCode } from '../model/note.ts';
 import { flakeRefs } from '../model/vm/flake-refs.ts';
 import { bootOf, type InlineSource, isFenced, type VmSpec } from '../model/vm/vm.ts';
-import { isPoolInMemory, poolNames } from '../model/volume/pool.ts';
+import { isPoolInMemory, isPoolVolatile, poolNames, VOLATILE_TEXT } from '../model/volume/pool.ts';
 import { DEFAULT_POOL } from '../model/volume/volume.ts';
 import { hypervisorNotes } from './hypervisor.ts';
 import { maxLossNotes } from './max-loss.ts';
@@ -52,14 +54,34 @@ function missingPools(state: ClusterState, { volumes }: InlineSource): Note[] {
     }));
 }
 
-/**
- * Yields a note for each pool of the spec that a reboot of a possible host would empty. `pinned` is the only host
- * allowed, if any.
- */
-function* poolsInMemory(state: ClusterState, { volumes }: InlineSource, pinned?: string): Generator<Note> {
-  for (const pool of new Set(volumes.map((volume) => volume.pool ?? DEFAULT_POOL))) {
-    const hosts = [...state.hosts()].filter(
-      (host) => (pinned ?? host.name) === host.name && isPoolInMemory(host, pool),
+/** The hosts that the spec allows, and that have this pool. */
+function hostsWith(state: ClusterState, { placement }: VmSpec, pool: string): Host[] {
+  return [...state.hosts()].filter(
+    (host) => (placement.host ?? host.name) === host.name && poolNames(host).includes(pool),
+  );
+}
+
+/** The pools in which a new VM with this spec gets volumes. */
+function newPools(spec: VmSpec): Set<string> {
+  return new Set(volumeSpecs(spec).flatMap(({ pool = DEFAULT_POOL, from }) => (from === undefined ? pool : [])));
+}
+
+/** Why a new VM can get no host: one of its pools is volatile on all that it may have. */
+export function volatilePoolProblem(state: ClusterState, spec: VmSpec): string | undefined {
+  for (const pool of spec.disposable === true ? [] : newPools(spec)) {
+    const hosts = hostsWith(state, spec, pool);
+    if (hosts.length === 0 || !hosts.every((host) => isPoolVolatile(host, pool))) continue;
+    const names = hosts.map(({ name }) => name);
+    return `the pool ${pool} of ${firstFew(names, 3)} takes only --disposable VMs, because ${VOLATILE_TEXT}`;
+  }
+  return undefined;
+}
+
+/** Yields a note for each pool that may take a volume of the spec although it is in memory. */
+function* poolsInMemory(state: ClusterState, spec: VmSpec): Generator<Note> {
+  for (const pool of spec.disposable === true ? [] : newPools(spec)) {
+    const hosts = hostsWith(state, spec, pool).filter(
+      (host) => isPoolInMemory(host, pool) && !isPoolVolatile(host, pool),
     );
     if (hosts.length === 0) continue;
     const names = hosts.map(({ name }) => name);
@@ -109,7 +131,7 @@ export function specNotes(state: ClusterState, spec: VmSpec, before?: VmSpec): N
   const notes = hypervisorNotes(spec, state.hosts());
   if (source.kind === 'inline') {
     notes.push(...unconnectedNotes(state, source), ...missingPools(state, source));
-    notes.push(...poolsInMemory(state, source, spec.placement.host));
+    notes.push(...poolsInMemory(state, spec));
   }
   if (portClaims(spec).length > 0 && parseAddress(state.cluster?.settings.address ?? '')?.family !== 'ipv4') {
     const message = 'the cluster has no IPv4 address for its ports yet: run "n3xctl cluster set address=ADDRESS"';

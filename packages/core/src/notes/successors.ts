@@ -12,6 +12,7 @@ import type { Note } from '../model/note.ts';
 import { memberName } from '../model/set/vm-set.ts';
 import { type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
 import type { VmVolume } from '../model/volume/volume.ts';
+import { hasLastData, leftVolumeNotes } from './kept-volumes.ts';
 import { endedProtections } from './protections.ts';
 
 /** Maximum number of commands or hosts that a note lists. */
@@ -68,10 +69,10 @@ export function copyNotes(
  * Returns notes on what the replacement for a deleted member of a set will lack. The set creates it from the template,
  * which has no settings of volumes.
  */
-export function deletionNotes(state: ClusterState, vm: Vm | undefined): Note[] {
+export function deletionNotes(state: ClusterState, vm: Vm | undefined, keepsVolumes = false): Note[] {
   if (vm?.memberOf === undefined || isUnwanted(state, vm)) return [];
   const next = { ...vm, volumes: volumesWithoutSettings(vm) };
-  const notes = endedProtections(state, `the next ${vm.name}`, vm, next);
+  const notes = [...leftVolumeNotes(vm, keepsVolumes), ...endedProtections(state, `the next ${vm.name}`, vm, next)];
   if (replicaPlan(state, next) === undefined) return notes;
   const hostsWithoutReplicas = [...state.hosts()].filter(
     ({ id }) => replicaPlan(state, placedOn(state, next, id)) === undefined,
@@ -96,8 +97,8 @@ export function emptyMemberNotes(
   );
   const emptyVolumeNames = volumeSpecs(template).flatMap((one) => (one.from === undefined ? one.name : []));
   const kept = [...state.table('volume').all()]
-    .filter((one) => members.has(one.formerVm) && emptyVolumeNames.includes(one.name))
-    .filter(({ deleting, replaced, recreatedAs }) => (deleting ?? replaced ?? recreatedAs) === undefined)
+    .filter((one) => members.has(one.formerVm) && (emptyVolumeNames.includes(one.name) || one.declared !== undefined))
+    .filter(hasLastData)
     .sort((a, b) => a.createdAtMs - b.createdAtMs || a.modifiedIndex - b.modifiedIndex);
   // Keep only the newest volume for each member and name, because a second `volume attach` would undo the first.
   const newest = new Map(kept.map((one) => [`${one.formerVm}/${one.name}`, one]));

@@ -7,7 +7,6 @@ import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { haveOtherVolumes, keptAccessText } from '../machine/vm/rollback.ts';
 import { buildCauses, causesText, changedSettings, rebootCauses, specChanges } from '../machine/vm/spec-changes.ts';
-import { usedDevices } from '../model/device/device-uses.ts';
 import { switchObstacle } from '../model/follow/switching.ts';
 import type { Note } from '../model/note.ts';
 import { isMember, memberName, memberSpec, templateRevision, type VmSet } from '../model/set/vm-set.ts';
@@ -98,16 +97,6 @@ function* imageGuestNotes(
   }
 }
 
-/** Warns when an update both adds and removes devices or folders, because the user may have meant only to add them. */
-function replacedDeviceNotes(name: string, before: VmSpec, after: VmSpec): Note[] {
-  const devicesBefore = usedDevices(before);
-  const devicesAfter = usedDevices(after);
-  const lost = devicesBefore.filter((one) => !devicesAfter.includes(one));
-  if (lost.length === 0 || devicesAfter.every((one) => devicesBefore.includes(one))) return [];
-  const message = `${name} loses ${lost.join(', ')}: --device and --share replace their lists, while --add-device and --add-share keep the others`;
-  return [{ code: 'DevicesReplaced', message }];
-}
-
 /**
  * Returns a note if the update keeps the previous failover mode by writing it into the spec, although the new settings
  * have a different default.
@@ -153,10 +142,11 @@ export function changeNotes(state: ClusterState, before: Vm | VmSet, after: Vm |
   return [
     ...imageGuestNotes(state, after, old, next),
     ...ended,
-    ...replacedDeviceNotes(after.name, old, next),
     ...replacedVmLists(after.name, old, next),
     // Next to a note that failover ends, a note that the failover setting is kept would read as a contradiction.
-    ...(ended.some(({ code }) => code === 'FailoverEnds') ? [] : keptFailoverNotes(before, next)),
+    ...(ended.some(({ code }) => code === 'FailoverEnds' || code === 'FailoverDefaultEnds')
+      ? []
+      : keptFailoverNotes(before, next)),
     ...failedSpecNotes(before, next),
     ...startOrderNotes(state, after.name, next, old),
   ];

@@ -49,7 +49,8 @@ export async function request(token: string, path: string, init: RequestInit = {
   const response = await (IS_HOSTED ? askHost(token, send) : send());
   if (response.ok) return response;
   const { error }: { error?: ErrorBody } = await response.json().catch(() => ({}));
-  throw new N3xError(error?.code ?? 'N3X_INTERNAL', error?.message ?? `the answer has the status ${response.status}`);
+  const message = error?.message ?? `the answer has the status ${response.status}`;
+  throw new N3xError(error?.code ?? 'N3X_INTERNAL', message, error?.details && { details: error.details });
 }
 
 /** The body of an answer, as it arrives. */

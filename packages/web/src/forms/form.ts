@@ -3,6 +3,7 @@
  * n3xctl with its request.
  */
 import type { OperationId, ROUTES, RouteResult } from '@n3x/core/api/routes';
+import { dryRunConsequences } from '@n3x/core/model/consent';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import { messagesOf } from '@n3x/core/model/note';
 import { call, type Input, send } from '../api/client.ts';
@@ -125,7 +126,11 @@ export function step<Id extends DryRunnable>(
       if (answer.changed === false) return { effects: ['Nothing would change.'] };
       const { effects = events.map(({ about, message }) => `${about.name}: ${message}`), warnings = [] } =
         (await describe?.(answer)) ?? {};
-      return { effects: [...effects, ...messagesOf(answer, 'effect')], warnings: [...warnings, ...warningsOf(answer)] };
+      const harms = dryRunConsequences(answer).map(({ message }) => message);
+      return {
+        effects: [...effects, ...messagesOf(answer, 'effect')],
+        warnings: [...new Set([...harms, ...warnings, ...warningsOf(answer)])],
+      };
     },
     run: async ({ signal }) => warningsOf(await call(id, await input(), signal)),
   };

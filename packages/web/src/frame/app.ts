@@ -6,6 +6,7 @@ import { useCell } from '../live/cell.ts';
 import { outage } from '../live/connection.ts';
 import { useRead } from '../live/reading.ts';
 import { command, ctl } from '../parts/command.ts';
+import { ConsentDialog } from '../parts/consent.ts';
 import { closeDialog, Overlays } from '../parts/dialog.ts';
 import { box, notice, type View } from '../parts/elements.ts';
 import { empty, failure, page } from '../parts/page.ts';
@@ -81,5 +82,6 @@ export function App(): View {
       h(StatusBar, null),
     ),
     h(Overlays, null),
+    h(ConsentDialog, null),
   ];
 }

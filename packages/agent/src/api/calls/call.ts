@@ -43,6 +43,8 @@ export class Call<Id extends OperationId = OperationId> {
    * skip its own.
    */
   #maySkipBarrier: boolean;
+  /** Whether this host has had all that was committed before the request arrived. */
+  #hasReadNewest = false;
 
   constructor(
     backend: ApiBackend,
@@ -109,9 +111,11 @@ export class Call<Id extends OperationId = OperationId> {
     }
     if (this.#maySkipBarrier) {
       this.#maySkipBarrier = false;
+      this.#hasReadNewest = true;
       return now;
     }
     await this.backend.readBarrier({ timeoutMs: this.timeoutMs, signal: abortWhenClosed(this.request.raw.socket) });
+    this.#hasReadNewest = true;
     this.caller.recheck();
     // While waiting for the barrier, the host may have left its cluster, or its state may have been replaced.
     return this.stateNow();
@@ -151,10 +155,11 @@ export class Call<Id extends OperationId = OperationId> {
     return this.stateNow().request(this.caller.requestId(requestIdOf(this.request.raw.headers))) !== undefined;
   }
 
-  /** Tries a command on the newest state, and requires consent to its harms. */
+  /** Finds the harms of a command in the newest state, and requires consent to them. */
   async #judge(command: Command): Promise<void> {
-    const state = await this.stateFor('linearizable');
-    this.requireConsent(await inSlices(harmsOf(state, command, this.backend.local().term, Date.now()), this.signal));
+    const state = this.#hasReadNewest ? this.stateNow() : await this.stateFor('linearizable');
+    const trial = harmsOf(state, command, this.backend.local().term, Date.now());
+    if (trial !== undefined) this.requireConsent(await inSlices(trial, this.signal));
   }
 
   /**
@@ -165,13 +170,13 @@ export class Call<Id extends OperationId = OperationId> {
     if (this.dryRun !== undefined) {
       const state = await this.stateFor('linearizable');
       this.caller.permit(command);
-      if (mayHarm(state, command)) await this.#judge(command);
+      if (mayHarm(command)) await this.#judge(command);
       return await this.withNameSuggestion(this.dryRun.command(state, command, this.backend.local().term, this.signal));
     }
     this.stateNow();
     let options = this.options(command, abortWhenClosed(this.request.raw.socket));
     for (let attempt = 1; ; attempt++) {
-      if (mayHarm(this.stateNow(), command)) await this.#judge(command);
+      if (mayHarm(command)) await this.#judge(command);
       try {
         return await this.backend.command(command, options);
       } catch (error) {

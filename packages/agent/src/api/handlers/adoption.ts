@@ -15,6 +15,7 @@ import { type Note, noteFields } from '@n3x/core/model/note';
 import { type Vm, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { usedMib } from '@n3x/core/model/volume/volume';
 import { givenBackNotes } from '@n3x/core/notes/data-places';
+import { releasedSnapshotNotes } from '@n3x/core/notes/harms';
 import { fixedFlakeNotes, releaseNotes } from '@n3x/core/notes/own-flake';
 import { z } from 'zod';
 import { handOverText } from '../../drivers/microvm/host-units.ts';
@@ -224,6 +225,8 @@ async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseV
   const deadline = performance.now() + call.timeoutMs - ANSWER_MS;
   const before = await call.stateFor('linearizable');
   const vm = knownVm(before, name);
+  call.caller.permit({ type: 'vmRelease', name });
+  call.requireConsent(releasedSnapshotNotes(before, vm));
   await giveVolumesBack(call, vm);
   const host = vm.assignment === null ? undefined : before.host(vm.assignment.hostId);
   const notes = [...givenBackNotes(vm), ...(host === undefined ? [] : releaseNotes(vm, host.name))];

@@ -65,6 +65,7 @@ async function addBackupTarget(call: Call<'addBackupTarget'>): Promise<RouteResu
     throw new N3xError('N3X_CONFLICT', message);
   }
   const pathNotes = existing === undefined ? await checkRepositoryPlace(target, call.backend.local().name) : [];
+  call.requireConsent(pathNotes);
   const opensRepository = existing === undefined && !call.dryRun;
   const { draft, isNewRepository } = opensRepository
     ? await openNewTarget(call, target, values, secrets)

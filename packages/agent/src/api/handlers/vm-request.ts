@@ -16,6 +16,7 @@ import { damagedKeys } from '@n3x/core/model/user/damaged-keys';
 import { flakeRefs } from '@n3x/core/model/vm/flake-refs';
 import { bootOf, type Power, type VmSpec } from '@n3x/core/model/vm/vm';
 import { replicaObstacle } from '@n3x/core/notes/max-loss';
+import { volatilePoolProblem } from '@n3x/core/notes/spec';
 import { takenVolumeNotes } from '@n3x/core/notes/taken-volume';
 import { specOf } from '@n3x/core/notes/vm-change';
 import type { Call } from '../calls/call.ts';
@@ -51,6 +52,8 @@ export async function checkVmRequest(
   const notes = isNewText ? await (await import('../user-data/check.ts')).USER_DATA.check(text, call.signal) : [];
   // A stopped VM may wait for a better host.
   if (kind === 'vm' && before === undefined && power !== 'stopped') checkMaxLoss(call.stateNow(), name, spec);
+  const volatile = before === undefined ? volatilePoolProblem(call.stateNow(), spec) : undefined;
+  if (volatile !== undefined) throw new N3xError('N3X_REFUSED', `${name} cannot be created: ${volatile}`);
   await devices.require(name, spec, before);
   // The existing volumes that a new VM takes over.
   const reusedVolumes = before === undefined ? volumeSpecs(spec).flatMap(({ from }) => from ?? []) : [];

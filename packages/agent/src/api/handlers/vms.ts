@@ -62,7 +62,7 @@ async function createVm(call: Call<'createVm'>): Promise<RouteResult<'createVm'>
   const neverLive = liveMigrationObstacle(state, spec);
   return {
     ...answer,
-    ...noteFields([...newVmNotes(state, name, spec), ...requestNotes]),
+    ...noteFields([...newVmNotes(state, name, spec, power), ...requestNotes]),
     ...(neverLive && { neverLive }),
   };
 }
@@ -72,7 +72,10 @@ async function deleteVm(call: Call<'deleteVm'>): Promise<RouteResult<'deleteVm'>
   const keepVolumes = call.query.keepVolumes === 'true' ? { keepVolumes: true } : {};
   const name = call.params.name;
   const state = call.stateNow();
-  const notes = noteFields([...deletionNotes(state, state.vm(name)), ...leftDataNotes(state, state.vm(name))]);
+  const notes = noteFields([
+    ...deletionNotes(state, state.vm(name), keepVolumes.keepVolumes),
+    ...leftDataNotes(state, state.vm(name)),
+  ]);
   return { ...(await call.change({ type: 'vmDelete', name, ...keepVolumes, ...condition(call) })), ...notes };
 }
 

@@ -2,7 +2,6 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
-import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { scheduleTable, scheduleText, targetTable } from '../../output/backup-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
@@ -105,15 +104,12 @@ export async function addSchedule(
 export async function setSchedule(
   context: Context,
   [given = '']: readonly string[],
-  flags: ScheduleChangeFlags & { readonly yes?: true },
+  flags: ScheduleChangeFlags,
 ): Promise<void> {
   context.refuseStale();
   const name = vmNameIn(context.project, given);
-  const { keep } = flags;
   const body = scheduleChanges(flags);
   if (Object.keys(body).length === 0) throw new UsageError('say what to change, for example --at 03:30');
-  const loss = `Deleting the backups of schedule ${name} beyond --keep ${keep}.`;
-  if (keep !== undefined) await agree(context, loss, name, flags.yes === true);
   await showChange(context, await context.call('setBackupSchedule', { params: { name }, body }), 'changed');
 }
 

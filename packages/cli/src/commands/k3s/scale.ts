@@ -72,7 +72,8 @@ async function drain(k3s: K3s, nodes: readonly K3sNode[]): Promise<void> {
 
 async function resize(k3s: K3s, role: Role, replicas: number): Promise<void> {
   const { name } = await k3s.set(role);
-  await k3s.context.call('scaleSet', { params: { name }, body: { replicas } });
+  // `scale` has asked before it drained the nodes.
+  await k3s.context.call('scaleSet', { params: { name }, body: { replicas }, named: ['VolumesDeleted'] });
 }
 
 /** `k3s scale NAME` */

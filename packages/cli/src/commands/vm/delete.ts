@@ -20,7 +20,7 @@ export interface DeleteOptions {
 type Found = { readonly vm: VmView } | { readonly set: SetView };
 
 /** Describes the volumes that are deleted with a VM or set. Undefined if there are none. n3x deletes no other data. */
-export function deletedVolumesText(found: Found): string | undefined {
+function deletedVolumesText(found: Found): string | undefined {
   const { source } = 'vm' in found ? found.vm.spec : found.set.template;
   if ('set' in found && (source.kind === 'flake' || source.modules.length > 0)) return 'any volumes of each VM';
   // The cluster knows better than the spec which volumes are kept: attached ones always are.

@@ -6,10 +6,10 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { FENCE_FIELDS } from '@n3x/core/model/pending/pending';
 import type { Context } from '../../invocation/context.ts';
-import type { Deadline } from '../../sdk/client/deadline.ts';
+import { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { namesImages } from '../../sdk/requests/boot.ts';
-import { harmsNamedByUpdate } from '../../sdk/requests/named-harms.ts';
+import { droppedItemNotes, namedHarms } from '../../sdk/requests/named-harms.ts';
 import { parseSetLimits, type SetFlags } from '../../sdk/requests/set-limits.ts';
 import { changedSpec, keptFailover, sendWithFailover } from '../../sdk/requests/vm-change.ts';
 import { checkedSpec, type VmFlags } from '../../sdk/requests/vm-request.ts';
@@ -100,7 +100,8 @@ function atNextStartError(name: string): UsageError {
 }
 
 /** Reads the VM or set, and sends its new spec. */
-async function send(context: Context, specChange: Change, deadline: Deadline) {
+async function send(context: Context, specChange: Change, requestDeadline: Deadline) {
+  let deadline = requestDeadline;
   const { name, rebuild, flags, make } = specChange;
   const limits = parseSetLimits(flags);
   const found = await findEither(context, name, deadline);
@@ -110,8 +111,16 @@ async function send(context: Context, specChange: Change, deadline: Deadline) {
   const asked = 'set' in found ? (await import('../k3s/parts.ts')).keepingK3s(found.set, newSpec) : newSpec;
   // Keep the failover mode, whose default may change with the new spec. A VM without a host has no fixed mode yet.
   const failoverToKeep = 'vm' in found && found.vm.assignment === null ? {} : await keptFailover(currentSpec, asked);
+  const dropped = droppedItemNotes(name, currentSpec, asked, flags);
+  if (flags.dryRun)
+    context.warn(dropped.map(({ message }) => `this needs your consent, or --yes: ${printable(message)}`));
+  else if (dropped.length > 0) {
+    const leftMs = deadline.remainingMs();
+    await (await import('../../invocation/consent.ts')).agreeToHarms(context, dropped);
+    deadline = new Deadline(leftMs);
+  }
   // An n3xd that is too old for a dry run of an update refuses the request, so nothing is changed by accident.
-  const request = { deadline, params: { name }, dryRun: flags.dryRun, named: harmsNamedByUpdate(flags) };
+  const request = { deadline, params: { name }, dryRun: flags.dryRun, named: namedHarms(flags) };
   const ask = async (spec: VmView['spec']) => {
     if ('set' in found) {
       const body = { template: spec, rebuild, ...limits, ifGeneration: found.set.generation };

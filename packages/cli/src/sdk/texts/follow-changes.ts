@@ -40,11 +40,12 @@ export function hostPendingText({ pending }: FollowedHost): string {
 /** What happens to an object: `change spec.memoryMib (restarts or stops it)`. Empty if nothing. */
 export function objectPendingText({ pending }: FollowedObject): string {
   if (pending === null) return '';
-  const { action, fields, interrupts, deletes, startsEmpty } = pending;
+  const { action, fields, interrupts, deletes, startsEmpty, harms } = pending;
   const effects = [
     interrupts && 'restarts or stops it',
     deletes && action !== 'delete' && 'deletes VMs or data',
     startsEmpty && 'with an empty volume',
+    harms && `needs consent to ${harms.join(', ')}`,
   ];
   const remark = effects.filter(Boolean).join(', ');
   return [action, action === 'create' ? '' : fields.join(', '), remark && `(${remark})`].filter(Boolean).join(' ');
@@ -58,8 +59,10 @@ export function approvalText({ approval, objects, notes = [] }: FollowDetail): s
       'needs another approval if it deletes anything',
     ];
   const effects = objects.flatMap(({ kind, name, pending }) => {
-    // Without a deletion, the only effect to approve is an empty volume where a former guest has left one behind.
-    if (!pending?.deletes) return pending?.startsEmpty ? `gives ${kind} ${name} an empty volume beside a kept one` : [];
+    if (!pending?.deletes) {
+      if (pending?.startsEmpty) return `gives ${kind} ${name} an empty volume beside a kept one`;
+      return pending?.harms ? `needs consent to ${pending.harms.join(', ')} of ${kind} ${name}` : [];
+    }
     if (pending.action === 'delete') return `deletes ${kind} ${name}`;
     const fields = pending.fields.length === 0 ? '' : `, by a change of ${pending.fields.join(', ')}`;
     return `deletes ${kind === 'vmset' ? 'VMs or data' : 'data'} of ${kind} ${name}${fields}`;

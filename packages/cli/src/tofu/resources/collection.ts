@@ -2,14 +2,17 @@
  * Changes objects as `n3xctl apply` does, in the collection `tofu` of their project. Two concurrent applies of one
  * collection conflict, so the changes that tofu requests at the same time are batched into one.
  */
+
 import type { Declaration, Planned, PlanView } from '@n3x/core/api/collection-routes';
 import { assert } from '@n3x/core/base/assert';
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { codesOf, harmsIn, planHarms } from '@n3x/core/model/consent';
 import { projectOf, qualifiedName } from '@n3x/core/model/vm/vm-name';
 import { pause } from '../../sdk/client/deadline.ts';
 import { isTransient } from '../../wait/poll.ts';
 import type { Cluster } from './cluster.ts';
+import { requireAccepted } from './consent.ts';
 import { existsAlready, type Preview, showNotes, type Task } from './resource.ts';
 
 /** Time in ms for which a batch waits for another change. tofu's -parallelism limits the size of a batch. */
@@ -24,6 +27,7 @@ type Declared<Kind> = Extract<Declaration, { kind: Kind }>;
 interface Change extends PromiseWithResolvers<PlanView> {
   readonly object: Declaration;
   readonly isNew: boolean;
+  readonly accept: readonly string[] | undefined;
 }
 
 /** The waiting changes. A cluster has an entry while {@link drain} runs. */
@@ -58,9 +62,18 @@ function assertPlannedAsExpected({ kind, name, action, notes, fields, errorCode 
 async function applyAll(cluster: Cluster, changes: readonly Change[], attempt = 1): Promise<PlanView> {
   const { params, body } = requestFor(changes.map(({ object }) => object));
   const plan = await cluster.context.call('planCollection', { params, body });
-  for (const { object, isNew } of changes) assertPlannedAsExpected(plannedObject(plan, object), isNew);
+  for (const { object, isNew, accept } of changes) {
+    const planned = plannedObject(plan, object);
+    assertPlannedAsExpected(planned, isNew);
+    requireAccepted(`${object.kind} ${object.name}`, harmsIn(planned), accept);
+  }
+  const accept = codesOf(planHarms(plan));
   try {
-    const { index } = await cluster.context.call('applyCollection', { params, body: { ...body, plan: plan.id } });
+    const { index } = await cluster.context.call('applyCollection', {
+      params,
+      body: { ...body, plan: plan.id },
+      accept,
+    });
     cluster.clearCache();
     return { ...plan, index };
   } catch (error) {
@@ -98,9 +111,14 @@ async function drain(cluster: Cluster, queue: Change[]): Promise<void> {
 }
 
 /** Creates or changes an object. Returns its part of the plan, with the index of the apply. */
-export async function declare(task: Task, object: Declaration, isNew: boolean): Promise<PlanView> {
+export async function declare(
+  task: Task,
+  object: Declaration,
+  isNew: boolean,
+  accept?: readonly string[],
+): Promise<PlanView> {
   const { cluster, id } = task;
-  const change = { object, isNew, ...Promise.withResolvers<PlanView>() };
+  const change = { object, isNew, accept, ...Promise.withResolvers<PlanView>() };
   const queue = QUEUES.get(cluster);
   if (queue === undefined) void drain(cluster, [change]);
   else queue.push(change);

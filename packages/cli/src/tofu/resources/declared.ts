@@ -20,7 +20,7 @@ export function collectionMethods<T extends Named>(
   return {
     preview: async (task, settings) => preview(task, await declarationOf(task, settings)),
     async write(task, settings, isNew) {
-      const plan = await declare(task, await declarationOf(task, settings), isNew);
+      const plan = await declare(task, await declarationOf(task, settings), isNew, settings.accept);
       return { finish: wait?.(task, settings, plan) };
     },
   };

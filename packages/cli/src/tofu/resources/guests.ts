@@ -2,14 +2,17 @@
 
 import type { PlanView } from '@n3x/core/api/collection-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import type { Consequence } from '@n3x/core/model/consent';
 import { type Power, vmVolumes } from '@n3x/core/model/vm/vm';
 import { leavesDataBehind } from '@n3x/core/model/volume/vm-data';
 import { z } from 'zod';
 import { waitForCollection } from '../../wait/collection-wait.ts';
+import { type Values, valueAt } from '../values/paths.ts';
+import { ACCEPT } from './consent.ts';
 import { IN_PROJECT, type Resource, type Task, type Written } from './resource.ts';
 
 /** The attributes that VMs and sets have in addition to their declaration. */
-export const GUEST_ATTRIBUTES = { ...IN_PROJECT, deleteData: z.boolean().optional() };
+export const GUEST_ATTRIBUTES = { ...IN_PROJECT, ...ACCEPT, deleteData: z.boolean().optional() };
 
 /** The attributes whose change forces a replacement. A changed list of volumes does not: it is refused instead. */
 export const FIXED_PATHS = ['name', 'project'];
@@ -64,6 +67,31 @@ export async function checkDelete({ cluster, id, state, warn }: Task): Promise<v
       warn(`volume ${name} of vm ${vm.name} ${fate}`);
     }
   }
+}
+
+/**
+ * Returns a harm for each volume that a replacement keeps and does not give to the new guest. n3xd would find it only
+ * after the old guest is deleted.
+ */
+export async function replacementHarms({ cluster, id, state }: Task, config: Values): Promise<Consequence[]> {
+  const listed = valueAt(config['spec'] ?? config['template'], ['source', 'volumes']);
+  const asked: unknown[] = Array.isArray(listed) ? listed : [];
+  const startsEmpty = (name: string) =>
+    asked.some((one) => valueAt(one, ['name']) === name && valueAt(one, ['from']) === undefined);
+  const { items } = await cluster.vms();
+  return items
+    .filter(({ name, memberOf }) => (memberOf?.set ?? name) === id)
+    .flatMap((vm) =>
+      vmVolumes(vm)
+        .filter(({ created, keep }) => created && (keep === true || state['deleteData'] !== true))
+        .filter(({ name, declared }) => declared !== undefined || startsEmpty(name))
+        .map(({ name, uid, declared }) => {
+          const takesFrom = declared === undefined && vm.memberOf === undefined;
+          const wayOut = takesFrom ? `give it from = "${uid}"` : `\`n3xctl volume attach ${uid} VM\` gives it back`;
+          const message = `the volume ${name} of the replacement for ${vm.name} starts empty, and the data is kept: ${wayOut}`;
+          return { code: 'VolumeStartsEmpty', message };
+        }),
+    );
 }
 
 /** Deletes a VM or a set, and waits until its hosts have removed it. */

@@ -1,7 +1,9 @@
 /** The OpenTofu resource `n3x_network`. */
+
 import { mtuOf, type NetworkSpec, withNetworkDefaults } from '@n3x/core/model/network/network';
 import { z } from 'zod';
 import { findExported } from './collection.ts';
+import { ACCEPT } from './consent.ts';
 import { collectionMethods, DECLARED } from './declared.ts';
 import type { Resource } from './resource.ts';
 
@@ -9,7 +11,7 @@ import type { Resource } from './resource.ts';
  * An empty list of rules allows nothing. tofu's blocks cannot tell an empty list from an absent one, so `closed` stands
  * for the empty list.
  */
-const schema = DECLARED.network.omit({ kind: true }).extend({ closed: z.literal(true).optional() });
+const schema = DECLARED.network.omit({ kind: true }).extend({ ...ACCEPT, closed: z.literal(true).optional() });
 type Settings = z.infer<typeof schema>;
 
 function specOf({ spec, closed }: Settings): NetworkSpec {

@@ -11,6 +11,8 @@ import type { Cluster } from './cluster.ts';
 export interface Named {
   readonly name: string;
   readonly project?: string;
+  /** The codes of the harms that the user accepts. */
+  readonly accept?: readonly string[] | undefined;
 }
 
 /** The attributes that name an object of a project. The project of the context does not count, because it can change. */
@@ -22,7 +24,7 @@ export function fullName({ name, project = DEFAULT_PROJECT }: Named): string {
 }
 
 /** The opposite of {@link fullName}. */
-export function namesOf(full: string): Required<Named> {
+export function namesOf(full: string): { name: string; project: string } {
   return { name: localName(full), project: projectOf(full) };
 }
 

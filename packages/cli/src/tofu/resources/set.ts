@@ -14,12 +14,21 @@ export const SET: Resource<Settings> = {
   fixed: FIXED_PATHS,
   needs: referencePaths('template'),
   ...collectionMethods<Settings>(
-    ({ id }, { project: _project, deleteData: _deletes, ...rest }) => ({ ...rest, kind: 'vmset', name: id }),
+    ({ id }, { project: _project, deleteData: _deletes, accept: _accept, ...rest }) => ({
+      ...rest,
+      kind: 'vmset',
+      name: id,
+    }),
     waitForGuests,
   ),
   uid: async ({ cluster, id }) => (await cluster.sets()).items.find(({ name }) => name === id)?.uid,
   find: (task) => findInProject(task, 'vmset'),
-  expected: (settings, actual) => ({ ...settings, deleteData: undefined, power: settings.power ?? actual.power }),
+  expected: (settings, actual) => ({
+    ...settings,
+    deleteData: undefined,
+    accept: undefined,
+    power: settings.power ?? actual.power,
+  }),
   checkDelete,
   delete: (task) => deleteGuests(task, 'Set'),
 };

@@ -27,7 +27,7 @@ function specVolume({ spec: { source } }: Pick<Settings, 'spec'>, volume: string
  */
 async function declarationOf(task: Task, settings: Settings): Promise<Declaration> {
   const { id, state } = task;
-  const { project: _project, deleteData: _deletes, ...rest } = settings;
+  const { project: _project, deleteData: _deletes, accept: _accept, ...rest } = settings;
   const vm = state['id'] === undefined ? undefined : await viewOf(task);
   if (vm?.protected && state['protected'] === true && !settings.protected) {
     task.warn(`vm ${id} stays protected until you run \`n3xctl vm unprotect ${id}\``);
@@ -86,6 +86,7 @@ function expected(settings: Settings, actual: Settings): Settings {
     ...settings,
     spec,
     deleteData: undefined,
+    accept: undefined,
     atNextStart: undefined,
     power: settings.power ?? actual.power,
     protected: settings.protected ?? actual.protected,

@@ -3,7 +3,7 @@
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
 import type { Host } from '../../model/host/host.ts';
-import { POOL_TEXT_MAX, type PoolFacts, poolFailure } from '../../model/volume/pool.ts';
+import { isInMemory, POOL_TEXT_MAX, type PoolFacts, poolFailure } from '../../model/volume/pool.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import type {
@@ -101,7 +101,10 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
    */
   poolFacts(atStart: readonly PoolFacts[], host: Host, wallMs: number): PoolFacts[] {
     return atStart.map((initial) => {
-      const facts = this.#found?.measured?.find(({ name }) => name === initial.name) ?? initial;
+      const measured = this.#found?.measured?.find(({ name }) => name === initial.name) ?? initial;
+      const { allowsTmpfs } = host.settings.pools?.find(({ name }) => name === initial.name) ?? {};
+      const isVolatile = isInMemory(measured.can?.backend) && allowsTmpfs !== true;
+      const facts: PoolFacts = isVolatile ? { ...measured, isVolatile } : measured;
       const known = poolFailure(host, initial.name);
       const message =
         this.#found === null ? known?.message : this.failed?.find(({ pool }) => pool === initial.name)?.message;

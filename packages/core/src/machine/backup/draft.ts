@@ -16,7 +16,7 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import { VM_FIELDS } from '../../model/vm/fields/table.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { projectOf, qualifiedName } from '../../model/vm/vm-name.ts';
-import { cannotReplicateLive, poolFailure, poolNames } from '../../model/volume/pool.ts';
+import { cannotReplicateLive, isPoolVolatile, poolFailure, poolNames } from '../../model/volume/pool.ts';
 import { DEFAULT_POOL, type DeclaredVolume } from '../../model/volume/volume.ts';
 import { whyUnusable } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
@@ -213,7 +213,11 @@ function poolDrops(state: ClusterState, spec: VmSpec, host: Host, dataMib?: read
     const inPool = volumeSpecs(spec).filter((one) => (one.pool ?? DEFAULT_POOL) === pool);
     return peerProblem(state, host, [{ pool, sizeMib: inPool.reduce((sum, { sizeMib }) => sum + sizeMib, 0) }]);
   };
-  const working = poolNames(host).filter((pool) => (poolFailure(host, pool) ?? noPeerReason(pool)) === undefined);
+  const working = poolNames(host).filter(
+    (pool) =>
+      (poolFailure(host, pool) ?? noPeerReason(pool)) === undefined &&
+      (spec.disposable === true || !isPoolVolatile(host, pool)),
+  );
   const unwrittenMibOf = (pool: string): number => (dataMib === undefined ? 0 : unwrittenMib(state, host, pool));
   const free = new Map(working.map((pool) => [pool, Math.max(unwrittenMibOf(pool), freeMib(state, host, pool) ?? 0)]));
   const freeMibOf = (pool: string): number => free.get(pool) ?? 0;
@@ -259,7 +263,7 @@ function placeDeclaredVolumes(state: ClusterState, host: Host, choices: RestoreC
     );
   };
   const fits = (volumes: readonly DeclaredVolume[]) =>
-    hasRoom(volumes) && volumes.every(({ pool }) => !poolEngine(host, pool));
+    hasRoom(volumes) && volumes.every(({ pool }) => !poolEngine(host, pool) && !isPoolVolatile(host, pool));
   return [[...declared], ...poolNames(host).map(allIn)].find(fits) ?? [...declared];
 }
 

@@ -91,9 +91,13 @@ function permissionWait(
     .map((item) => `${item.action === 'delete' ? '' : 'VMs or data of '}${referenceText(item)}`);
   if (steps.some(needsApproval) && !change.approved) {
     const empty = steps.flatMap(({ items }) => items.filter(({ startsEmpty }) => startsEmpty).map(referenceText));
+    const harmed = steps.flatMap(({ items }) =>
+      items.flatMap((item) => item.harms?.map((code) => `${code} of ${referenceText(item)}`) ?? []),
+    );
     const effects = [
       deleted.length > 0 && `deletes ${firstFew(deleted, NAMED_MAX)}`,
       empty.length > 0 && `gives ${firstFew(empty, NAMED_MAX)} an empty volume beside a kept one`,
+      harmed.length > 0 && `needs consent to ${firstFew(harmed, NAMED_MAX)}`,
     ];
     const what = `${commit} ${effects.filter(Boolean).join(', and ')}`;
     const other =

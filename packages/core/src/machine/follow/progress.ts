@@ -18,7 +18,6 @@ import {
   type NamedCommit,
   UNATTENDED_SINCE,
 } from '../../model/follow/follow.ts';
-import { levelOf } from '../../model/note.ts';
 import { referenceText } from '../collection/members.ts';
 import { inForce } from '../in-force.ts';
 import { isWindowOpen } from '../rollout/followed.ts';
@@ -32,6 +31,7 @@ import type { FollowCommand, FollowControl } from './commands.ts';
 import { aboutFollow, deployed, endChange, endReplaced, endRolledBack } from './endings.ts';
 import { fail, rollBackHosts } from './failure.ts';
 import { isReplaceable, nextOf, rolloutOf } from './next.ts';
+import { noteSeverity } from './note-severity.ts';
 import { unwellIn } from './sparing.ts';
 
 type ControlOf<T extends FollowControl['type']> = Extract<FollowControl, { type: T }>;
@@ -68,7 +68,7 @@ function withHead(tx: Transaction, follow: Follow, step: ControlOf<'refuse' | 'p
   tx.event(aboutFollow(follow), 'Planned', `commit ${shortCommit(commit)}: ${subject}`);
   for (const note of step.plan.notes ?? []) {
     const message = `commit ${shortCommit(commit)}, ${referenceText(note)}: ${note.message}`;
-    tx.event(aboutFollow(follow), 'Noted', message, levelOf(note.code) === 'warning' ? 'warning' : 'info');
+    tx.event(aboutFollow(follow), 'Noted', message, noteSeverity(tx.state, note));
   }
   return { ...next, change: plannedChange(tx, follow, step, step.plan) };
 }

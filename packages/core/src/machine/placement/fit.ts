@@ -18,11 +18,13 @@ import { isIdle } from '../../model/placement/reservation.ts';
 import { bootOf, isFenced, type Vm, vmResources, vmVolumes } from '../../model/vm/vm.ts';
 import {
   cannotReplicateLive,
+  isPoolVolatile,
   poolAbilities,
   poolCapacity,
   poolFailure,
   poolHealth,
   poolNames,
+  VOLATILE_TEXT,
 } from '../../model/volume/pool.ts';
 import { isHostBound, needsNoHostData } from '../../model/volume/vm-data.ts';
 import { isElsewhere } from '../../model/volume/volume.ts';
@@ -292,10 +294,12 @@ function replicaMisfits(vm: Vm, host: Host, found: MisfitList): MisfitList {
 }
 
 /** Checks the pools of the host: each must exist, work, and have the needed space. */
-function poolMisfits(needed: PoolNeeds, host: Host, loads: Loads, foundSoFar: MisfitList): MisfitList {
+function poolMisfits(vm: Vm, needed: PoolNeeds, host: Host, loads: Loads, foundSoFar: MisfitList): MisfitList {
   let found = foundSoFar;
   for (const [pool, { mib, copies }] of needed) {
-    const failure = poolFailure(host, pool)?.message ?? (mib > 0 ? poolHealth(host, pool)?.refusal : undefined);
+    const volatile = isPoolVolatile(host, pool) && vm.spec.disposable !== true ? VOLATILE_TEXT : undefined;
+    const failure =
+      poolFailure(host, pool)?.message ?? (mib > 0 ? (poolHealth(host, pool)?.refusal ?? volatile) : undefined);
     const capacity = poolCapacity(host, pool);
     if (capacity === undefined || failure !== undefined) {
       found = addMisfit(found, { rule: 'pool', pool, has: poolNames(host), ...(failure !== undefined && { failure }) });
@@ -415,7 +419,7 @@ export function misfitsOf(needs: Needs, host: Host, loads: Loads, load: Occupanc
     const needed: PoolNeeds = new Map();
     found = dataMisfits(vm, host, loads, needed, found);
     if (vm.spec.maxLossSeconds !== undefined) found = replicaMisfits(vm, host, found);
-    if (needed.size > 0) found = poolMisfits(needed, host, loads, found);
+    if (needed.size > 0) found = poolMisfits(vm, needed, host, loads, found);
   }
   return neighbourMisfits(needs, host, loads, load, found) ?? NO_MISFITS;
 }

@@ -30,7 +30,7 @@ import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { awaitsBoot } from '../vm/failover.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { isStoppedOnUnreachableHost, notStoppedRefusal } from '../volume/quiet.ts';
-import { failureProblem, roomProblem } from '../volume/room.ts';
+import { failureProblem, roomProblem, volatileProblem } from '../volume/room.ts';
 import type { SnapshotCommand } from './commands.ts';
 import { snapshotsOf } from './find.ts';
 import { type Wait, waitForHost, wallAge } from './patience.ts';
@@ -44,6 +44,8 @@ export function replicaHostProblem(state: ClusterState, vm: Vm, host: Host): str
     if (snapshotAbility === 'none') return `has no pool ${pool} that can hold snapshots`;
     if (poolEngine(host, pool) !== undefined && inForce(state, 7)) return `mirrors its pool ${pool}`;
   }
+  const volatile = volatileProblem(host, vmVolumes(vm));
+  if (volatile !== undefined) return volatile;
   // A host that already gets the replicas has reserved the space.
   return vm.replication?.hostIds.includes(host.id) === true ? undefined : roomProblem(state, host, vmVolumes(vm));
 }

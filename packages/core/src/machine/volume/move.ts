@@ -13,7 +13,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
 import { cancelPoolMove } from './pool-move.ts';
-import { roomProblem, snapshotCopiesMib } from './room.ts';
+import { roomProblem, snapshotCopiesMib, volatileProblem } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
 function aboutVolume(uid: string): { kind: 'volume'; name: string } {
@@ -25,6 +25,8 @@ function targetProblem(state: ClusterState, target: Host, volume: StoredVolume):
   if (target.membership === 'joining' || target.membership === 'leaving') return `is ${target.membership}`;
   if (!target.reachable) return 'is unreachable';
   if (target.cordonedSinceMs !== undefined) return 'is cordoned';
+  const volatile = volatileProblem(target, [volume]);
+  if (volatile !== undefined) return volatile;
   const copiesMib = snapshotCopiesMib(state.indexes, target, volume);
   const problem = roomProblem(state, target, [{ pool: volume.pool, sizeMib: volume.sizeMib + copiesMib }]);
   // Snapshots are mentioned only if the volume would fit without them.

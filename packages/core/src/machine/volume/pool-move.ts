@@ -23,7 +23,7 @@ import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
 import { foundInUseProblem } from './differing.ts';
 import { notStoppedRefusal } from './quiet.ts';
-import { roomProblem, spaceShortage } from './room.ts';
+import { roomProblem, spaceShortage, volatileProblem } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
 /** A move fails after this many permitted switches that did not happen. */
@@ -126,7 +126,8 @@ function targetProblem(state: ClusterState, { volume, vm }: OwnedVolume, host: H
     return `the pool ${mirrored} is mirrored. For a copy of ${vm ? 'the' : 'a'} VM with all its disks in ${pool}, run ${lines}`;
   }
   const needed = { pool, sizeMib: volume.sizeMib };
-  const spaceProblem = roomProblem(state, host, [needed]);
+  const spaceProblem =
+    (vm?.spec.disposable === true ? undefined : volatileProblem(host, [needed])) ?? roomProblem(state, host, [needed]);
   return spaceProblem === undefined ? vm && replicaProblem(state, vm, host, needed) : `${host.name} ${spaceProblem}`;
 }
 

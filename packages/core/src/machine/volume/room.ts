@@ -6,7 +6,14 @@
 import type { Host } from '../../model/host/host.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { vmVolumes } from '../../model/vm/vm.ts';
-import { copiesSnapshots, poolCapacity, poolFailure, poolNames } from '../../model/volume/pool.ts';
+import {
+  copiesSnapshots,
+  isPoolVolatile,
+  poolCapacity,
+  poolFailure,
+  poolNames,
+  VOLATILE_TEXT,
+} from '../../model/volume/pool.ts';
 import { lineOf, type StoredVolume, usedMib, type VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { Loads } from '../state/occupancy.ts';
@@ -75,6 +82,12 @@ export function failureProblem(host: Host, volumes: readonly Pick<SpaceRequest, 
     if (failure !== undefined) return `cannot use its pool ${pool}: ${failure.message}`;
   }
   return undefined;
+}
+
+/** Why a host must not get these volumes, as text to follow its name; undefined unless one of their pools is volatile. */
+export function volatileProblem(host: Host, volumes: readonly Pick<SpaceRequest, 'pool'>[]): string | undefined {
+  const volume = volumes.find(({ pool }) => isPoolVolatile(host, pool));
+  return volume && `cannot use its pool ${volume.pool}: ${VOLATILE_TEXT}`;
 }
 
 /**

@@ -14,7 +14,7 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
-import { freeMib, roomProblem } from './room.ts';
+import { freeMib, roomProblem, volatileProblem } from './room.ts';
 
 /** Why a host cannot get the volume, as text to follow its name. */
 function hostProblem(state: ClusterState, host: Host, pool: string, sizeMib: number): string | undefined {
@@ -22,7 +22,7 @@ function hostProblem(state: ClusterState, host: Host, pool: string, sizeMib: num
   if (host.membership !== 'voter' && host.membership !== 'learner') return `is ${host.membership}`;
   if (host.cordonedSinceMs !== undefined) return 'is cordoned';
   if (poolEngine(host, pool) !== undefined) return `mirrors its pool ${pool}, where a new volume needs a VM`;
-  return roomProblem(state, host, [{ pool, sizeMib }]);
+  return volatileProblem(host, [{ pool }]) ?? roomProblem(state, host, [{ pool, sizeMib }]);
 }
 
 /**

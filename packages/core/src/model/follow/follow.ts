@@ -96,7 +96,11 @@ const referenceSchema = z.strictObject({ kind: z.enum(DECLARED_KINDS), name: vmN
 const referencesSchema = z.array(referenceSchema).max(FOLLOWED_OBJECTS_MAX);
 
 /** A consequence of a commit for one object. `code` is that of a note. */
-export const followNoteSchema = referenceSchema.extend({ code: z.string().max(32), message });
+export const followNoteSchema = referenceSchema.extend({
+  code: z.string().max(32),
+  message,
+  isWarning: since(9, 'omit', z.literal(true).optional()),
+});
 /** A consequence of a commit for one object. */
 export type FollowNote = z.infer<typeof followNoteSchema>;
 const notesSchema = z.array(followNoteSchema).max(FOLLOW_NOTES_MAX);
@@ -124,6 +128,9 @@ const aheadBuildSchema = plannedBuildSchema.extend({
 /** A VM that its host builds while the commit waits. */
 export type AheadBuild = z.infer<typeof aheadBuildSchema>;
 
+/** Maximum number of harms that an item names. */
+export const ITEM_HARMS_MAX = 8;
+
 /** One object that a step changes. */
 export const followItemSchema = referenceSchema.extend({
   /** `take` takes over an existing object that is not in this collection. */
@@ -132,6 +139,8 @@ export const followItemSchema = referenceSchema.extend({
   fields: z.array(z.string().max(128)).max(4),
   /** Its declaration as JSON, which only the API reads. Absent for `delete`, and once the step is applied. */
   text: z.string().max(CHANGE_LENGTH_MAX).optional(),
+  /** The codes of its harms, other than that of `startsEmpty`. The step then waits for an approval. */
+  harms: since(9, 'omit', z.array(z.string().max(64)).min(1).max(ITEM_HARMS_MAX).optional()),
   /**
    * Set if the object gets an empty volume, although a former guest has left a volume behind. The step then waits for
    * an approval.
@@ -363,7 +372,7 @@ export function goesBack({ phase }: Change): boolean {
 
 /** Whether a step waits for an approval. */
 export function needsApproval({ deletes, items }: FollowStep): boolean {
-  return deletes || items.some(({ startsEmpty }) => startsEmpty);
+  return deletes || items.some(({ startsEmpty, harms }) => startsEmpty === true || harms !== undefined);
 }
 
 /** Whether a list names an object. */

@@ -11,6 +11,8 @@ export interface VmList {
   readonly noun: string;
   /** A short name for each item, in their order. An item keeps its name when its details change. */
   readonly names: (spec: VmSpec) => readonly string[];
+  /** Set if its flag drops an item only with consent, because the guest's data or safety may depend on that item. */
+  readonly dropping?: 'ListReplaced' | 'DevicesReplaced';
 }
 
 /** Makes a `names` function that reads the inline source of a spec. A flake source has no items. */
@@ -44,20 +46,26 @@ export const VM_LISTS: readonly VmList[] = [
     noun: 'ssh keys',
     names: fromInlineSource(({ sshKeys }) => sshKeys?.map((key) => keysText([key]))),
   },
-  { flag: 'secret', noun: 'secrets', names: ({ secrets = [] }) => secrets },
+  { flag: 'secret', noun: 'secrets', dropping: 'ListReplaced', names: ({ secrets = [] }) => secrets },
   { flag: 'after', noun: 'predecessors', names: ({ after = [] }) => after },
-  { flag: 'device', noun: 'devices', names: fromInlineSource(({ devices }) => devices) },
-  { flag: 'share', noun: 'shares', names: fromInlineSource(({ shares }) => shares?.map(({ name }) => name)) },
+  { flag: 'device', noun: 'devices', dropping: 'DevicesReplaced', names: fromInlineSource(({ devices }) => devices) },
+  {
+    flag: 'share',
+    noun: 'shares',
+    dropping: 'DevicesReplaced',
+    names: fromInlineSource(({ shares }) => shares?.map(({ name }) => name)),
+  },
   {
     flag: 'module',
     noun: 'modules',
+    dropping: 'ListReplaced',
     names: fromInlineSource(({ modules }) => modules.map((one) => (one.kind === 'flake' ? one.attribute : one.name))),
   },
   { flag: 'require', noun: 'required labels', names: ({ placement }) => Object.keys(placement.requireLabels) },
   { flag: 'feature', noun: 'required features', names: ({ placement }) => placement.features ?? [] },
   { flag: 'near', noun: 'affinities', names: ({ placement }) => placement.near ?? [] },
-  { flag: 'apart', noun: 'anti-affinities', names: ({ placement }) => placement.apart ?? [] },
-  { flag: 'at-most', noun: 'limits', names: ({ placement }) => labelsIn(placement.limits) },
+  { flag: 'apart', noun: 'anti-affinities', dropping: 'ListReplaced', names: ({ placement }) => placement.apart ?? [] },
+  { flag: 'at-most', noun: 'limits', dropping: 'ListReplaced', names: ({ placement }) => labelsIn(placement.limits) },
   { flag: 'prefer', noun: 'preferences', names: ({ placement }) => labelsIn(placement.prefer) },
   { flag: 'spread', noun: 'preferences', names: ({ placement }) => labelsIn(placement.spread) },
   { flag: 'pack', noun: 'preferences', names: ({ placement }) => labelsIn(placement.pack) },

@@ -32,6 +32,8 @@ export const poolSettingsSchema = z.strictObject({
   replicas: since(5, 'omit', replicaCountSchema.optional()),
   /** Set when other hosts can use its volumes without a copy. */
   mirror: since(5, 'omit', mirrorEngineSchema.optional()),
+  /** Set if it takes all volumes even while it is in memory. */
+  allowsTmpfs: since(9, 'omit', z.literal(true).optional()),
 });
 /** Settings of a pool from the host's configuration file. */
 export type PoolSettings = z.infer<typeof poolSettingsSchema>;
@@ -124,6 +126,8 @@ export const poolFactsSchema = z.strictObject({
   low: since(8, 'omit', poolSpaceSchema.optional()),
   /** Absent while the pool is healthy, and also while it has a `failure`. */
   health: since(8, 'omit', poolHealthSchema.optional()),
+  /** Set if it is in memory, and its settings do not allow that. It then takes only the volumes of disposable VMs. */
+  isVolatile: since(9, 'omit', z.literal(true).optional()),
 });
 /** Facts that the host detected about a pool. */
 export type PoolFacts = z.infer<typeof poolFactsSchema>;
@@ -178,10 +182,24 @@ export function isThinPool(host: Pools, pool: string): boolean {
   return can?.changes === true && ['lvm-thin', 'zfs'].includes(can.backend);
 }
 
+/** Whether a reboot empties a file system of this type. */
+export function isInMemory(fileSystem: string | undefined): boolean {
+  return fileSystem === 'tmpfs' || fileSystem === 'ramfs';
+}
+
 /** Whether a reboot of its host empties a pool. */
 export function isPoolInMemory(host: Pools, pool: string): boolean {
-  return ['tmpfs', 'ramfs'].includes(poolAbilities(host, pool)?.backend ?? '');
+  return isInMemory(poolAbilities(host, pool)?.backend);
 }
+
+/** Whether a pool takes only the volumes of disposable VMs, because it is in memory. */
+export function isPoolVolatile({ facts }: Pools, pool: string): boolean {
+  return facts?.pools?.find(({ name }) => name === pool)?.isVolatile === true;
+}
+
+/** Why a volatile pool takes no volume, with the ways out. */
+export const VOLATILE_TEXT =
+  'it is in memory, so a reboot deletes its volumes: put it on a disk, or set allow_tmpfs for it in the configuration of n3xd';
 
 /** Whether a pool is known to be unable to replicate a running VM: it has neither instant snapshots nor a mirror. */
 export function cannotReplicateLive(host: Pools, pool: string): boolean {
