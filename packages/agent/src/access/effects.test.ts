@@ -245,7 +245,7 @@ t.test('the checks and tests of a schedule need the rights to run them by hand',
   const checked = { ...settings, verifyDays: 7 };
   t.equal(await lab.ann('PUT', 'backup-schedules/shop.nightly', checked), 'backuptarget.verify vault');
   lab.must({ type: 'backupScheduleAdd', name: 'shop.nightly', settings: checked });
-  const set = (changes: object) => lab.ann('POST', 'backup-schedules/shop.nightly/settings', changes);
+  const set = (changes: object) => lab.ann('POST', 'backup-schedules/shop.nightly/settings?accept=all', changes);
   t.equal(await set({ testDays: 30 }), 200);
   lab.forbid('backup.test', 'resource.vm == "shop.db"');
   t.same([await set({ select: { tier: 'web' } }), await set({ select: {} })], [200, 'backup.test shop.db']);

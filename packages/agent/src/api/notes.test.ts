@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import type { PlanView } from '@n3x/core/api/collection-routes';
 import { sampleFacts } from '@n3x/core/machine/sample';
+import { HARMS } from '@n3x/core/model/consent';
 import { NOTE_LEVELS, type NoteCode, type WithNotes } from '@n3x/core/model/note';
 import t, { type Test } from 'tap';
 import { guarded, PLAIN } from '../access/test-access.ts';
@@ -33,6 +34,7 @@ async function start(t: Test) {
 t.test('the manual explains every code', async (t) => {
   const page = readFileSync(new URL('../../../../docs/reference/notes.md', import.meta.url), 'utf8');
   t.strictSame(page.match(/(?<=^\| `)[A-Z]\w+/gm), Object.keys(NOTE_LEVELS));
+  t.strictSame(page.match(/(?<=^\| `)\w+(?=` \| \*\*Harm)/gm)?.sort(), HARMS.toSorted());
 });
 
 t.test('new VMs and sets', async (t) => {
