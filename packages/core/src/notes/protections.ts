@@ -129,9 +129,11 @@ function* endedFailover(state: ClusterState, name: string, before: Vm, after: Vm
   const wayOut = `because its volumes are only there. On a pool with snapshots, \`n3xctl vm update ${name} --max-loss 15m\` replicates them for a failover`;
   const isForVolumes = needsNoReplica(state, before) && !needsNoReplica(state, after);
   // Nobody has asked for the failover that a VM without data has by default, so its end is no harm.
-  const wasAsked = (before.spec.failover ?? before.spec.maxLossSeconds) !== undefined || !isForVolumes;
+  const wasDefault = isForVolumes && (before.spec.failover ?? before.spec.maxLossSeconds) === undefined;
+  // Neither is it one to drop the setting that such a VM has kept while it ran.
+  const wasKept = after.spec.failover === undefined && !failsOver(before);
   yield {
-    code: wasAsked ? 'FailoverEnds' : 'FailoverDefaultEnds',
+    code: wasDefault || wasKept ? 'FailoverDefaultEnds' : 'FailoverEnds',
     message: isForVolumes ? `${endedText}, ${wayOut}` : endedText,
   };
 }
