@@ -8,3 +8,11 @@ import ./modules.nix {
   lib = import ./lib.nix;
   inherit system modules specialArgs;
 }
+// {
+  extendModules =
+    more:
+    import ./nixos-system.nix {
+      inherit system specialArgs;
+      modules = modules ++ more.modules;
+    };
+}

@@ -35,13 +35,17 @@ rec {
     check = v: builtins.isList v && builtins.all type.check v;
     merge = where: values: builtins.map (v: type.merge where [ v ]) (builtins.concatLists values);
   };
+  # Each attribute is an option of its own, so it can have its own priority.
   attrsOf = type: {
     name = "set of ${type.name}";
-    check = v: builtins.isAttrs v && builtins.all type.check (builtins.attrValues v);
+    check = builtins.isAttrs;
     merge =
       where: values:
-      builtins.mapAttrs (name: _: type.merge (where ++ [ name ]) (builtins.concatMap (v: if v ? ${name} then [ v.${name} ] else [ ]) values)) (
-        builtins.foldl' (all: v: all // v) { } values
+      mergeTree where (builtins.mapAttrs (_: _: { inherit type; }) (builtins.foldl' (all: v: all // v) { } values)) (
+        map (value: {
+          priority = 100;
+          inherit value;
+        }) values
       );
   };
   submodule = tree: {

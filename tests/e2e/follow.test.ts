@@ -56,6 +56,12 @@ await t.test('a commit arrives with the rights of a key, and the audit log names
   );
 });
 
+await t.test('a VM of a follow is not released, because the next commit would create a second one', async (t) => {
+  const { code, stderr } = await n1.call(['vm', 'release', 'db', '--yes']);
+  t.not(code, 0);
+  t.match(stderr, /the follow infra manages it/);
+});
+
 await t.test('a change by hand is drift, until the follow is resumed', async (t) => {
   await n1.ok(['vm', 'update', 'db', '--memory', '200M']);
   t.match((await show()).objects.find(({ name }) => name === 'db')?.drift, /changed by hand/);

@@ -1,8 +1,10 @@
 /** Guests that were written for microvm.nix alone, as n3xd evaluates them, and a host that hands them over. */
+
 import { deepEqual, doesNotMatch, equal, match, partialDeepStrictEqual, rejects } from 'node:assert/strict';
 import { guestReader } from '@n3x/agent/nix/nix-build';
 import { LIST_PLACES } from '@n3x/core/guest/data-places';
 import { configurationPath } from '@n3x/core/guest/flake-guest';
+import { isolatedGuest } from '@n3x/core/guest/isolation';
 import { z } from 'zod';
 import { declaredBy } from './collections.ts';
 import { MODULE_SOURCES } from './flake.ts';
@@ -143,6 +145,48 @@ async function unlistedDisks(nix: Nix): Promise<void> {
   );
 }
 
+const ISOLATION = isolatedGuest({
+  allocation: { cid: 1234, macs: [], interfaceNames: [], hostPorts: [] },
+  volumes: [
+    {
+      uid: 'v1-0',
+      name: 'persist',
+      pool: 'default',
+      sizeMib: 64,
+      fsType: 'share',
+      writer: 0,
+      declared: { path: 'persist' },
+    },
+  ],
+});
+
+/** The guests for the test of a backup: their systems stay the same, and they have nothing of their originals. */
+async function isolation(nix: Nix): Promise<void> {
+  const read = async (name: string) => {
+    const expression = `let
+      original = (callFlake ./.).nixosConfigurations.n1.config.microvm.vms.${name}.config;
+      inherit ((${ISOLATION}) original) config;
+    in {
+      isSameSystem = config.system.build.toplevel.drvPath == original.config.system.build.toplevel.drvPath;
+      isRunner = lib.hasSuffix ".drv" config.microvm.declaredRunner.drvPath;
+      interfaces = map (one: "\${one.type} \${one.id} \${one.mac}") config.microvm.interfaces;
+      shares = map (one: one.source) config.microvm.shares;
+      cid = config.microvm.vsock.cid;
+      setsUp = builtins.match ".* up\n.*" config.microvm.binScripts.tap-up != null;
+      hasMacvtap = lib.hasInfix "macvtap" config.microvm.binScripts.macvtap-up or "";
+    }`;
+    return await nix.evaluate(expression, REPOSITORY);
+  };
+  const common = { isSameSystem: true, isRunner: true, cid: null, setsUp: false, hasMacvtap: false };
+  deepEqual(await read('mail'), {
+    ...common,
+    interfaces: ['tap n3-t1234-0 02:00:00:00:01:02'],
+    shares: ['/nix/store', 'persist', 'outside-2'],
+  });
+  deepEqual(await read('router'), { ...common, interfaces: ['tap n3-t1234-0 02:00:00:00:01:04'], shares: [] });
+  partialDeepStrictEqual(await read('sandbox'), { isRunner: true, cid: 1234, setsUp: true });
+}
+
 export function microvmVmsItems(): Item[] {
   const shapes = Object.entries(SHAPES).flatMap(([name, shape]) =>
     Object.entries(WAYS).map(([way, attributeOf]) => shapeItem(name, shape, way, attributeOf(name))),
@@ -150,6 +194,7 @@ export function microvmVmsItems(): Item[] {
   return [
     ...shapes,
     { name: 'microvm-vms/other-blocks', sources: SOURCES, text: reading('n1', 'renamed'), run: otherBlocks },
+    { name: 'microvm-vms/isolation', sources: SOURCES, text: ISOLATION, run: isolation },
     { name: 'microvm-vms/declarations', sources: SOURCES, run: declarations },
     { name: 'microvm-vms/hand-over', sources: [...SOURCES, ...MODULE_SOURCES], run: handOver },
     { name: 'microvm-vms/other-starters', sources: [...SOURCES, ...MODULE_SOURCES], run: otherStarters },

@@ -39,7 +39,7 @@ await t.test('its data keeps it on its host, until that is in volumes', async (t
   t.match(await ctl(n1, 'vm show wiki'), /Image var.img.*only on n1.*volume adopt wiki.*\n.*Share persist.*only on n1/);
   t.match(await n1.ctl(['vm', 'migrate', 'wiki', '--to', 'n2']), { code: 7, stderr: /volume adopt wiki/ });
   const inode = await sh(n1, `stat -c %i ${DIRECTORY}/var.img`);
-  await ctl(n1, 'volume adopt wiki --size 512M');
+  await ctl(n1, 'volume adopt wiki var.img persist --size 512M');
   t.has(await bootsOn(n1), { image: 3, share: 3 });
   t.equal(await sh(n1, `stat -c %i $(readlink ${DIRECTORY}/var.img)`), inode, 'the image was not copied');
   t.equal(await sh(n1, 'cat /var/lib/microvms/.wiki@*.kept/persist/boots'), '2\n', 'the original share is set aside');

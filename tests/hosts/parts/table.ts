@@ -42,8 +42,9 @@ class Subject {
     // A set waits for a member that was stopped alone.
     const target = this.#isSet && vm === this.vm ? 'app' : vm;
     const wanted = isRunning ? 'running' : 'stopped';
-    if ((await this.#site.vm(vm)).power !== wanted)
-      await this.#site.ctl(`vm ${isRunning ? 'start' : 'stop'} ${target}`);
+    // A copy has the folders of its original, which needs consent.
+    const start = vm === this.vm ? 'start' : 'start --yes';
+    if ((await this.#site.vm(vm)).power !== wanted) await this.#site.ctl(`vm ${isRunning ? start : 'stop'} ${target}`);
     await this.#site.settled(vm, wanted);
   }
 

@@ -54,6 +54,7 @@ t.test('the start of a process is told by the kernel, whatever wall time its mar
   const observer = new Observer({
     layout,
     exec,
+    supervisor,
     supervisorOf: () => supervisor,
     frozen: new FrozenVms(() => fence),
     onObserved: (vms) => {

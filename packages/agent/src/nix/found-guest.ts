@@ -22,6 +22,14 @@ export const foundGuestSchema = z.object({
   addresses: z.array(z.string()),
 });
 
+/** Returns the `guest` field of an evaluation with the usable ones of these static addresses. Empty if there are none. */
+export function addressFacts(configured: readonly string[]): Pick<Evaluated, 'guest'> {
+  const addresses = [...new Set(configured.map((address) => address.replace(/\/.*/, '')))]
+    .filter((address) => isIP(address) !== 0 && !LOCAL_ADDRESS.test(address))
+    .slice(0, STATIC_ADDRESSES_MAX);
+  return addresses.length === 0 ? {} : { guest: { addresses } };
+}
+
 /**
  * Returns the `guest` field of an evaluation: the guest's attribute within its host, its vsock id and its usable
  * addresses. Empty if it has none of these.
@@ -32,13 +40,10 @@ export function guestFacts(
   found: z.infer<typeof foundGuestSchema>,
 ): Pick<Evaluated, 'guest'> {
   const attributeInHost = guestAttribute(parseAttribute(attribute).configuration, guestName(attribute, vm));
-  const addresses = [...new Set(found.addresses.map((address) => address.replace(/\/.*/, '')))]
-    .filter((address) => isIP(address) !== 0 && !LOCAL_ADDRESS.test(address))
-    .slice(0, STATIC_ADDRESSES_MAX);
   const guest = {
     ...(found.path.length > 0 && attributeSchema.safeParse(attributeInHost).success && { attribute: attributeInHost }),
     ...(found.vsockCid !== null && { vsockCid: found.vsockCid }),
-    ...(addresses.length > 0 && { addresses }),
+    ...addressFacts(found.addresses).guest,
   };
   return Object.keys(guest).length === 0 ? {} : { guest };
 }

@@ -26,7 +26,7 @@ import {
   storedSource,
   withoutLastModified,
 } from './flake-lock.ts';
-import { foundGuestSchema, guestFacts, missingGuest } from './found-guest.ts';
+import { addressFacts, foundGuestSchema, guestFacts, missingGuest } from './found-guest.ts';
 import { foreignRepositoryFailure } from './git-owner.ts';
 import { callNix, type NixOptions, type NixResult, storeProgram } from './nix-calls.ts';
 import { classifyNixFailure } from './nix-failure.ts';
@@ -44,6 +44,8 @@ export interface BuildTarget {
   readonly attribute: string;
   /** The name of the VM, which selects the guest if `attribute` names a host. */
   readonly vm?: string;
+  /** A Nix function that derives the guest to build from the one in the flake. */
+  readonly variant?: string;
   /** Whether n3x has written the flake. */
   readonly isGenerated?: boolean;
   /** Directory for the log and for the link that roots the result. */
@@ -77,6 +79,8 @@ interface Evaluation {
    */
   readonly path: readonly string[];
   readonly resources: Evaluated;
+  /** For a variant: the derivation of its runner, which no attribute of the flake names. */
+  readonly derivation?: string | undefined;
 }
 
 /** Directory of the roots of a running build, in the VM's state directory. */
@@ -121,20 +125,20 @@ export class Nix {
       const key = `${refForNix(exact)}#${exact.attribute}`;
       // If the configuration is a host, the VM's name selects one of its guests, so the name is part of the key.
       const keyInHost = `${key} ${guestName(exact.attribute, exact.vm ?? '')}`;
-      const cached =
-        found?.isWhole === true ? (this.#buildCache.get(key) ?? this.#buildCache.get(keyInHost)) : undefined;
+      const isReusable = found?.isWhole === true && target.variant === undefined;
+      const cached = isReusable ? (this.#buildCache.get(key) ?? this.#buildCache.get(keyInHost)) : undefined;
       if (cached !== undefined && (await exists(`${cached.storePath}/bin/microvm-run`))) {
         log.write(`n3x: this source was built before: ${cached.storePath}\n`);
         // The same source may have a different reference this time.
         return pin === undefined ? cached : { ...cached, pin };
       }
       const evaluation = this.#evaluate(exact, AbortSignal.any([signal, evaluationAbort.signal]));
-      const storePath = await this.#makeRunner(exact, evaluation, (what) =>
-        this.#nixBuild(exact, root, log, signal, [what]),
-      );
+      const storePath = await (exact.variant === undefined
+        ? this.#makeRunner(exact, evaluation, (what) => this.#nixBuild(exact, root, log, signal, [what]))
+        : this.#realise(exact, (await evaluation).derivation ?? '', root, log, signal));
       const { path, resources } = await evaluation;
       const built = { storePath, ...(pin === undefined ? {} : { pin }), resources };
-      if (found?.isWhole === true) this.#remember(path.length === 0 ? key : keyInHost, built);
+      if (isReusable) this.#remember(path.length === 0 ? key : keyInHost, built);
       return built;
     } finally {
       evaluationAbort.abort();
@@ -278,6 +282,21 @@ export class Nix {
     return await readlink(root);
   }
 
+  /** Like `#nixBuild`, for a derivation. Versions of `nix build` differ in how they name its output. */
+  async #realise(
+    target: BuildTarget,
+    derivation: string,
+    root: string,
+    log: BuildLog,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const { binary, buildTimeoutMs } = this.#options;
+    const args = ['--realise', derivation, '--add-root', root];
+    const result = await this.#callAndLog(log, target, buildTimeoutMs, signal, args, storeProgram(binary));
+    if (result.code !== 0) throw await this.#failureOf(target, result, signal);
+    return await readlink(root);
+  }
+
   /**
    * Fetches an input of a flake that n3x writes, and returns what it resolves to now. The log goes to `directory`.
    * Rejects with a `DriverFailure`.
@@ -349,8 +368,9 @@ export class Nix {
     timeoutMs: number,
     signal: AbortSignal,
     args: readonly string[],
+    program = this.#options.binary,
   ): Promise<NixResult> {
-    const argv = [this.#options.binary, ...args] as const satisfies [string, ...string[]];
+    const argv = [program, ...args] as const satisfies [string, ...string[]];
     log?.write(`$ ${argv.join(' ')}\n`);
     const result = await this.#call(directory, argv, {
       timeoutMs,
@@ -359,7 +379,7 @@ export class Nix {
       },
       signal,
     });
-    if (result.spawnError !== undefined) log?.write(`${this.#options.binary}: ${result.spawnError}\n`);
+    if (result.spawnError !== undefined) log?.write(`${program}: ${result.spawnError}\n`);
     return result;
   }
 
@@ -379,8 +399,8 @@ export class Nix {
 
   /** The resources that a generated guest needs according to its configuration. Rejects with a `DriverFailure`. */
   async resources(target: BuildTarget, signal: AbortSignal): Promise<Evaluated> {
-    const { guest: _, ...resources } = (await this.#evaluate(target, signal)).resources;
-    return resources;
+    const { guest, ...resources } = (await this.#evaluate(target, signal)).resources;
+    return { ...resources, ...addressFacts(guest?.addresses ?? []) };
   }
 
   async #evaluate(target: BuildTarget, signal: AbortSignal): Promise<Evaluation> {
@@ -394,7 +414,7 @@ export class Nix {
         '--no-write-lock-file',
         installable(target),
         '--apply',
-        guestReader(attribute, vm),
+        guestReader(attribute, vm, target.variant),
       ],
       { timeoutMs: this.#options.buildTimeoutMs, signal },
     );
@@ -402,9 +422,9 @@ export class Nix {
     const { guests } = parseEvalOutput(z.object({ guests: z.array(z.string()).optional() }), result, target);
     if (guests !== undefined) throw missingGuest(target, guestName(attribute, vm), guests);
     const found = parseEvalOutput(foundGuestSchema, result, target);
-    const { vcpu, mem, disks, places, taps } = parseEvalOutput(resourcesSchema, result, target);
+    const { vcpu, mem, disks, places, taps, derivation } = parseEvalOutput(resourcesSchema, result, target);
     const resources = { vcpu, memoryMib: mem, disks, places, ...(taps.length === 0 ? {} : { taps }) };
-    return { path: found.path, resources: { ...resources, ...guestFacts(attribute, vm, found) } };
+    return { path: found.path, derivation, resources: { ...resources, ...guestFacts(attribute, vm, found) } };
   }
 
   /** Turns a failed call of Nix into a `DriverFailure`, with advice where the cause is known. */
@@ -462,16 +482,25 @@ const resourcesSchema = z.object({
   disks: z.int().min(0),
   places: z.unknown().optional().transform(readPlaces),
   taps: z.array(z.object({ name: z.string(), mac: z.string() })).default([]),
+  derivation: z.string().optional(),
 });
 
-/** The Nix function with which n3xd evaluates a guest. It takes the configuration that `attribute` names. */
-export function guestReader(attribute: string, vm: string): string {
+/**
+ * The Nix function with which n3xd evaluates a guest. It takes the configuration that `attribute` names. With `variant`,
+ * a function of the evaluated guest, it reads that function's result, and adds the `derivation` of its runner.
+ */
+export function guestReader(attribute: string, vm: string, variant?: string): string {
   return `system:
-    let found = (${findGuest(attribute, vm)}) system; in
-    if found ? guests then found else (${RESOURCES}) found.config.microvm // {
+    let
+      found = (${findGuest(attribute, vm)}) system;
+      config = ${variant === undefined ? 'found.config' : `((${variant}) found.guest).config`};
+      isConnected = builtins.any (one: one.type != "user") (config.microvm.interfaces or [ ]);
+    in
+    if found ? guests then found else (${RESOURCES}) config.microvm // {
       inherit (found) path;
-      vsockCid = found.config.microvm.vsock.cid or null;
-      addresses = (${STATIC_ADDRESSES}) found.config;
+      vsockCid = config.microvm.vsock.cid or null;
+      addresses = if isConnected then (${STATIC_ADDRESSES}) config else [ ];
+      ${variant === undefined ? '' : 'derivation = config.microvm.declaredRunner.drvPath;'}
     }`;
 }
 

@@ -48,6 +48,8 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
     decision: _decision,
     standbyHosts: _standby,
     pending: _pending,
+    claims: _claims,
+    awaitsClaims: _awaits,
     moving,
     ...shown
   } = vm;

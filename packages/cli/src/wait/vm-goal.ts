@@ -85,6 +85,8 @@ export function checkGoal(goal: VmGoal, baseline: VmBaseline, vm: VmView): GoalS
   if (goal === 'gone') return vm.uid === baseline.uid ? waiting : { type: 'reached' };
   const ignored = checkIgnoredStop(baseline, vm);
   if (goal === 'restored') return vm.stoppedForRestore === undefined ? { type: 'reached' } : (ignored ?? waiting);
+  if (goal !== 'stopped' && vm.uid === baseline.uid && vm.collision !== undefined)
+    return { type: 'failed', text: vm.collision.message, log: 'build' };
   const conflict = conflictText(goal, baseline, vm);
   if (conflict !== undefined) return { type: 'overtaken', text: conflict };
   if (ignored !== undefined) return ignored;

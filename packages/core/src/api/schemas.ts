@@ -68,68 +68,70 @@ const viewSchema = z.enum(['full', 'brief']).optional();
 export const vmListQuerySchema = listQuerySchema.extend({ project: projectNameSchema.optional(), view: viewSchema });
 
 /** A VM as clients see it: the stored object and derived fields. Earlier builds are in its history. */
-export const vmViewSchema = vmSchema.omit({ revisions: true, decision: true, standbyHosts: true }).extend({
-  /** Changes that wait for its next start, or for the fencing watchdog. The VM's own `spec` describes the running machine. */
-  pending: z
-    .object({
-      /** Its spec with the pending changes. */
-      spec: vmSpecSchema,
-      /** The fields in which that spec differs from the VM's own, such as `source.forwards`. */
-      fields: z.array(z.string()),
-      /** New volumes that the running guest lacks. */
-      volumes: z.array(z.string()).optional(),
-      /** Why the changes could not take effect now. */
-      problem: z.string().optional(),
-    })
-    .optional(),
-  /** Its project. `name` includes it too, except for the project `default`. */
-  project: z.string(),
-  /** Name of the host it is assigned to. */
-  hostName: z.string().nullable(),
-  /** Name of the host that it is moving to; absent when it is not moving. */
-  movingTo: z.string().optional(),
-  /**
-   * Each location where the VM's own Nix code keeps data. `keeping` says what happens to it when the VM changes hosts:
-   *
-   * - `volume`: it moves with the VM.
-   * - `host`: only this host has it, which binds the VM to the host.
-   * - `shared`: the user says that other hosts have it too.
-   * - `none`: it holds no data of the guest.
-   */
-  data: z
-    .array(
+export const vmViewSchema = vmSchema
+  .omit({ revisions: true, decision: true, standbyHosts: true, claims: true, awaitsClaims: true })
+  .extend({
+    /** Changes that wait for its next start, or for the fencing watchdog. The VM's own `spec` describes the running machine. */
+    pending: z
+      .object({
+        /** Its spec with the pending changes. */
+        spec: vmSpecSchema,
+        /** The fields in which that spec differs from the VM's own, such as `source.forwards`. */
+        fields: z.array(z.string()),
+        /** New volumes that the running guest lacks. */
+        volumes: z.array(z.string()).optional(),
+        /** Why the changes could not take effect now. */
+        problem: z.string().optional(),
+      })
+      .optional(),
+    /** Its project. `name` includes it too, except for the project `default`. */
+    project: z.string(),
+    /** Name of the host it is assigned to. */
+    hostName: z.string().nullable(),
+    /** Name of the host that it is moving to; absent when it is not moving. */
+    movingTo: z.string().optional(),
+    /**
+     * Each location where the VM's own Nix code keeps data. `keeping` says what happens to it when the VM changes hosts:
+     *
+     * - `volume`: it moves with the VM.
+     * - `host`: only this host has it, which binds the VM to the host.
+     * - `shared`: the user says that other hosts have it too.
+     * - `none`: it holds no data of the guest.
+     */
+    data: z
+      .array(
+        z.object({
+          path: z.string(),
+          keeping: z.enum(['volume', 'host', 'shared', 'none']),
+          title: z.string(),
+          message: z.string(),
+        }),
+      )
+      .optional(),
+    /** Why it cannot migrate live. Empty when it can. */
+    liveObstacle: z.string().optional(),
+    /**
+     * Names the hosts to which it cannot migrate live although it can to others, and says why. Only in the answer for a
+     * single VM.
+     */
+    notLiveTo: z.string().optional(),
+    /** What happens to it when its host is lost, with the default filled in. */
+    failover: failoverSchema,
+    /** The hosts that hold its runner. Absent unless it should run, has a host, and may fail over to another. */
+    standby: standbyViewSchema.optional(),
+    /** The current phase: `lost` when its host is unreachable. */
+    phase: vmPhaseSchema,
+    /** Forwarded ports, with the port on the host. */
+    ports: z.array(
       z.object({
-        path: z.string(),
-        keeping: z.enum(['volume', 'host', 'shared', 'none']),
-        title: z.string(),
-        message: z.string(),
+        protocol: z.enum(['tcp', 'udp']),
+        hostPort: z.int(),
+        guestPort: z.int(),
+        clusterPort: z.int().optional(),
       }),
-    )
-    .optional(),
-  /** Why it cannot migrate live. Empty when it can. */
-  liveObstacle: z.string().optional(),
-  /**
-   * Names the hosts to which it cannot migrate live although it can to others, and says why. Only in the answer for a
-   * single VM.
-   */
-  notLiveTo: z.string().optional(),
-  /** What happens to it when its host is lost, with the default filled in. */
-  failover: failoverSchema,
-  /** The hosts that hold its runner. Absent unless it should run, has a host, and may fail over to another. */
-  standby: standbyViewSchema.optional(),
-  /** The current phase: `lost` when its host is unreachable. */
-  phase: vmPhaseSchema,
-  /** Forwarded ports, with the port on the host. */
-  ports: z.array(
-    z.object({
-      protocol: z.enum(['tcp', 'udp']),
-      hostPort: z.int(),
-      guestPort: z.int(),
-      clusterPort: z.int().optional(),
-    }),
-  ),
-  ...vmDataFields,
-});
+    ),
+    ...vmDataFields,
+  });
 /** A VM as clients see it. */
 export type VmView = z.infer<typeof vmViewSchema>;
 

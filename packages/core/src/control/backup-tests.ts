@@ -1,7 +1,7 @@
 /** Plans the test restores of backup schedules. */
 
 import type { BackupCommand } from '../machine/backup/commands.ts';
-import { planRestore, restoredSpec, testSpec } from '../machine/backup/draft.ts';
+import { planRestore, restoredSpec, testProblem, testSpec } from '../machine/backup/draft.ts';
 import { dueTest } from '../machine/backup/maintenance-due.ts';
 import { goodIn } from '../machine/backup/record.ts';
 import { restoreCommand } from '../machine/backup/restore-command.ts';
@@ -11,6 +11,7 @@ import { clip } from '../machine/state/transaction.ts';
 import type { BackupSchedule } from '../model/backup/backup-schedule.ts';
 import type { Cluster } from '../model/cluster/cluster.ts';
 import { copyMib } from '../model/mirror/mirror.ts';
+import { guestAttributeField } from '../model/vm/flake-attribute.ts';
 import { projectOf, qualifiedName } from '../model/vm/vm-name.ts';
 import { declarationsOf } from '../model/volume/vm-data.ts';
 
@@ -37,10 +38,15 @@ export function planTest(
   if (state.vm(name)?.deleting === true) return undefined;
   const { volumes, excluded } = splitVolumes(vm, (one) => lastGoodBackup.excluded?.includes(one.name) === true);
   // Describe the VM as the backup has it: without the volumes that the backup excludes.
-  const saved = { ...vm, excluded, volumes: volumes.map((one) => ({ ...one, sizeMib: copyMib(one) })) };
+  const saved = {
+    ...vm,
+    ...guestAttributeField(vm),
+    excluded,
+    volumes: volumes.map((one) => ({ ...one, sizeMib: copyMib(one) })),
+  };
   const spec = testSpec(restoredSpec(saved, { name }));
-  // A test runs without a network, and `testSpec` cannot remove it from a VM that is built from a user's flake.
-  if (spec === undefined) return { ...command, plan: 'n3x cannot take the network from a flake of yours' };
+  const problem = testProblem(state, spec);
+  if (problem !== undefined) return { ...command, plan: problem };
   const plan = planRestore(state, spec, { name, mustStart: true, declared: declarationsOf(vm) }, wallMs);
   if (!plan.ok) return plan.isBrief ? undefined : { ...command, plan: clip(plan.message, 480) };
   const uid = `${lastGoodBackup.id.slice(0, 16)}-${state.index}`;

@@ -14,8 +14,8 @@ export function guestName(attribute: string, vm: string): string {
 }
 
 /**
- * A Nix function of the configuration at {@link configurationPath}. It returns the guest's `config`, and the `path` from
- * its argument to the guest. For a host without that guest it returns only `guests`, the names that the host has.
+ * A Nix function of the configuration at {@link configurationPath}. It returns the evaluated `guest`, its `config`, and
+ * the `path` from its argument to the guest. For a host without that guest it returns only `guests`, the names that the host has.
  */
 export function findGuest(attribute: string, vm: string): string {
   return `system:
@@ -28,7 +28,7 @@ export function findGuest(attribute: string, vm: string): string {
         if block.flake or null != null then [ "flake" "nixosConfigurations" name ]
         else if block.evaluatedConfig or null != null then [ "evaluatedConfig" ]
         else [ "config" ];
-      at = path: { inherit path; inherit (builtins.foldl' (set: key: set.\${key}) system path) config; };
+      at = path: rec { inherit path; guest = builtins.foldl' (set: key: set.\${key}) system path; inherit (guest) config; };
     in
     if ${parseAttribute(attribute).guest === undefined} && isGuest then at [ ]
     else if microvm ? vms.\${name} then at ([ "config" "microvm" "vms" name ] ++ inBlock)
@@ -37,7 +37,8 @@ export function findGuest(attribute: string, vm: string): string {
 
 /**
  * A Nix function from a guest's `config` to its static addresses, some with a prefix length. It leaves out the guest's
- * tunnels and the user network, because on the host their addresses would lead to another machine.
+ * tunnels, because on the host their addresses would lead to another machine. The same holds for all addresses of a guest
+ * that has only user networking.
  */
 export const STATIC_ADDRESSES = `config:
     let
@@ -52,7 +53,5 @@ export const STATIC_ADDRESSES = `config:
         ++ concatMap (one: toList (one.Address or one.addressConfig.Address or [ ])) (network.addresses or [ ]);
       ofInterface = one: map (entry: entry.address) (one.ipv4.addresses or [ ] ++ one.ipv6.addresses or [ ]);
     in
-    if any (one: one.type != "user") (config.microvm.interfaces or [ ]) then
-      concatMap ofNetwork (filter isOuter (attrValues (config.systemd.network.networks or { })))
-      ++ concatMap ofInterface (attrValues (removeAttrs (config.networking.interfaces or { }) inner))
-    else [ ]`;
+    concatMap ofNetwork (filter isOuter (attrValues (config.systemd.network.networks or { })))
+    ++ concatMap ofInterface (attrValues (removeAttrs (config.networking.interfaces or { }) inner))`;

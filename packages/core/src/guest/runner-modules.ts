@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { START_ARGUMENTS_SCRIPT } from '../model/move/live.ts';
 import { stateVersionSchema } from '../model/vm/built.ts';
 import { LIST_PLACES } from './data-places.ts';
+import { STATIC_ADDRESSES } from './flake-guest.ts';
 import { expression, type NixExpression, nixString } from './nix-text.ts';
 import { SECRETS_DISK } from './secrets.ts';
 import { SETTINGS_DISK } from './settings.ts';
@@ -48,6 +49,8 @@ export const runnerNotesSchema = z.object({
   disks: z.int().min(0),
   /** The result of {@link LIST_PLACES}. Runners of earlier versions lack it. */
   places: z.unknown().optional(),
+  /** The static addresses that its modules set. Runners of earlier versions lack them. */
+  addresses: z.array(z.string()).optional().catch(undefined),
   stateVersion: stateVersionSchema.optional().catch(undefined),
   /** A shell, and a search path with coreutils and iproute2. */
   shell: z.string(),
@@ -73,11 +76,13 @@ let
   host = microvm.vmHostPackages or pkgs;
   countDisks = ${COUNT_DISKS};
   listPlaces = ${LIST_PLACES};
+  staticAddresses = ${STATIC_ADDRESSES};
   notes = builtins.toJSON {
     inherit (microvm) vcpu mem;
     inherit (config.system) stateVersion;
     disks = countDisks microvm;
     places = listPlaces microvm;
+    addresses = staticAddresses config;
     shell = host.runtimeShell;
     path = lib.makeBinPath [ host.coreutils host.iproute2 ];
   };

@@ -11,6 +11,7 @@
 
 import { ERROR_CODES } from '../base/errors.ts';
 import type { LogIndex, Term } from '../raft/types.ts';
+import { settleClaims } from './claim/settle.ts';
 import { COMMAND_FORMATS, type Command, type Proposal } from './command.ts';
 import { digestOf, digestWithoutUid, isDigestOf, usedTwice } from './command-digest.ts';
 import type { CommandResult } from './command-result.ts';
@@ -69,6 +70,7 @@ function verdictOn(tx: Transaction, term: Term, command: Command): Verdict {
     settleStreams(tx);
     settlePending(tx);
     settleDevices(tx, command.type === 'vmRemoved');
+    if (verdict.ok && verdict.changed) settleClaims(tx);
     if (verdict.ok && verdict.changed) settleReservations(tx);
     return verdict;
   };

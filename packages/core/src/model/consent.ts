@@ -28,6 +28,8 @@ export const HARMS = [
   'VolumeStartsEmpty',
   'VolumeOutdated',
   'TargetMisplaced',
+  'StillDeclared',
+  'BothUse',
 ] as const satisfies readonly NoteCode[];
 
 /** A harm as clients get it. A newer n3xd may send unknown codes. */

@@ -64,7 +64,7 @@ function* endedDutyNotes({ settings: old }: BackupSchedule, { settings }: Backup
  */
 function* uncheckedBootNotes(vms: readonly Vm[]): Generator<Note> {
   const withReplacedProbe = vms.filter(
-    ({ spec }) => bootOf(spec.source) && testSpec(spec)?.readiness.type !== spec.readiness.type,
+    ({ spec }) => bootOf(spec.source) && testSpec(spec).readiness.type !== spec.readiness.type,
   );
   if (withReplacedProbe.length === 0) return;
   const names = withReplacedProbe.map(({ name }) => name);

@@ -2,9 +2,15 @@
 import { firstFew } from '../base/first-few.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
-import type { Vm } from '../model/vm/vm.ts';
-import { dataPlacesText, dataPlaceText, placeAdvice, volumeObstacle } from '../model/volume/data-place-text.ts';
-import { bindingPlaces, declaredVolumes, placesOf, unsavedPlaces } from '../model/volume/vm-data.ts';
+import { type Vm, vmVolumes } from '../model/vm/vm.ts';
+import {
+  dataPlacesText,
+  dataPlaceText,
+  placeAdvice,
+  unnamedSharesText,
+  volumeObstacle,
+} from '../model/volume/data-place-text.ts';
+import { bindingPlaces, declaredVolumes, placesOf, serves, unsavedPlaces } from '../model/volume/vm-data.ts';
 
 /**
  * Returns a note, for a VM that is being deleted, on the data that n3x did not create and therefore does not delete.
@@ -37,12 +43,21 @@ export function adoptionNotes(vm: Vm): Note[] {
 
 /**
  * Returns a note for each place (an image or share of the guest's configuration) that keeps the VM on its host, and
- * cannot become a volume.
+ * gets no volume.
  */
 function unadoptedNotes(vm: Vm): Note[] {
-  return bindingPlaces(vm).flatMap((place) => {
+  const shares = bindingPlaces(vm).filter(
+    (place) =>
+      place.type === 'share' &&
+      !volumeObstacle(place, placesOf(vm)) &&
+      !vmVolumes(vm).some((one) => serves(one, place)),
+  );
+  const unnamed: Note[] =
+    shares.length === 0 ? [] : [{ code: 'ShareNotNamed', message: unnamedSharesText(vm, shares) }];
+  const blocked = bindingPlaces(vm).flatMap((place) => {
     const obstacle = volumeObstacle(place, placesOf(vm));
     const message = `${dataPlaceText(place)} ${obstacle}, so it gets no volume, and keeps ${vm.name} on its host: ${placeAdvice(vm, place)}`;
     return obstacle === undefined ? [] : { code: 'DataStays' as const, message };
   });
+  return [...unnamed, ...blocked];
 }

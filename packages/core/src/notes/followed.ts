@@ -14,7 +14,7 @@ import type { VmSet } from '../model/set/vm-set.ts';
 import type { Vm } from '../model/vm/vm.ts';
 
 /** The follow that manages an object. */
-function followOf(state: ClusterState, object: Declarable | undefined): Follow | undefined {
+export function followOf(state: ClusterState, object: Declarable | undefined): Follow | undefined {
   const name = object?.collection?.name ?? '';
   return [...state.table('follow').all()].find(({ collections }) => collections.includes(name));
 }

@@ -1,10 +1,12 @@
 /** Notes on VMs that a user's own flake defines. */
 
+import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
 import { parseAttribute } from '../model/vm/flake-attribute.ts';
 import { isInStore, isPinned } from '../model/vm/flake-refs.ts';
 import { sizeFromFlakeText } from '../model/vm/spec-rules.ts';
 import { type Vm, type VmSpec, vmSpecSchema } from '../model/vm/vm.ts';
+import { followOf } from './followed.ts';
 
 /** A note if the flake of a VM or set can never change. */
 export function fixedFlakeNotes(name: string, { source }: VmSpec): Note[] {
@@ -37,4 +39,18 @@ export function releaseNotes({ name, spec: { source }, status }: Vm, host: strin
       ? `${host} starts it at boot again once you remove "${name}" from services.n3x.adoptedVms and switch, which may restart the guest`
       : `its data is on ${host}: declare it only there, as microvm.vms.${name}, before you remove "${guest}" from services.n3x.adoptedVms of ${configuration}`;
   return [{ code: 'DeclaredByHost', message }];
+}
+
+/** Why a VM cannot be released: the next commit of its follow would declare a second guest. */
+export function followedReleaseProblem(state: ClusterState, vm: Vm): string | undefined {
+  const follow = vm.deleting ? undefined : followOf(state, vm);
+  if (follow === undefined) return undefined;
+  return `the follow ${follow.name} manages it. Run \`n3xctl follow delete ${follow.name}\` first, and take the VM out of collection ${vm.collection?.name} before you follow again`;
+}
+
+/** Returns the harm of releasing a VM of a collection. n3xd cannot see whether the files still name it. */
+export function declaredReleaseNotes({ name, collection, deleting }: Vm): Note[] {
+  if (collection === undefined || deleting) return [];
+  const message = `${name} belongs to collection ${collection.name}, whose next apply fails, or creates a second ${name} with empty disks: take it out of those files first`;
+  return [{ code: 'StillDeclared', message }];
 }

@@ -92,6 +92,10 @@ export interface DriverVm {
   readonly neededPaths?: readonly string[];
   /** Paths that have lost their volumes. The guest does not start with an empty image or share there. */
   readonly detachedPaths?: readonly string[];
+  /** Paths on shared storage that had files when its guest last ran. It does not start on a host where they are empty. */
+  readonly filledPaths?: readonly string[];
+  /** Set for the test of a backup. Its build must have no links that lead anywhere, and write only to its own directory. */
+  readonly isolated?: true;
   /** The hardware revision that it was created with; see `hardwareOf`. */
   readonly hardware?: number;
   /**
@@ -200,8 +204,15 @@ export type DriverAction =
   /**
    * Remove its state directory, links and GC roots. Only used after a stop. Whatever n3x did not make there is set aside.
    * `discard`: paths in that directory, relative to it, whose data is deleted instead. Mounted file systems always stay.
+   * `livesOn`: the guest of a user's flake runs elsewhere now, so this host's own configuration must never start it.
    */
-  | { readonly type: 'remove'; readonly name: string; readonly uid: string; readonly discard?: readonly string[] };
+  | {
+      readonly type: 'remove';
+      readonly name: string;
+      readonly uid: string;
+      readonly discard?: readonly string[];
+      readonly livesOn?: true;
+    };
 
 /** The outcome of an action. */
 export type DriverOutcome =
@@ -252,6 +263,8 @@ export interface ObservedVm {
    * does not manage.
    */
   readonly leftBy?: string;
+  /** Set while a VM that n3x does not manage runs. `macs` leaves out those on user networking. */
+  readonly unmanagedRun?: { readonly macs: readonly string[] };
   readonly currentRunner?: string;
   readonly bootedRunner?: string;
   /** The runner before `currentRunner`, which is protected from garbage collection too. Only given without a process. */

@@ -59,6 +59,7 @@ import { STANDBY_MUTATIONS } from './standby.ts';
 import { START_ORDER_MUTATIONS } from './start-order.ts';
 import { STORAGE_MUTATIONS } from './storage.ts';
 import { SWITCH_MUTATIONS } from './switches.ts';
+import { TWIN_MUTATIONS } from './twins.ts';
 import { UPKEEP_MUTATIONS } from './upkeep.ts';
 import { VOLUME_COPY_MUTATIONS } from './volume-copies.ts';
 import { VOLUME_SNAPSHOT_MUTATIONS } from './volume-snapshots.ts';
@@ -128,4 +129,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...PENDING_MUTATIONS,
   ...FOLLOW_MUTATIONS,
   ...OWN_DATA_MUTATIONS,
+  ...TWIN_MUTATIONS,
 ];

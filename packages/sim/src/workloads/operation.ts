@@ -170,6 +170,8 @@ export interface Workload {
   readonly shaping?: true;
   /** Adds guests with their own images and shares. Their users replace those of `data`. */
   readonly ownData?: true;
+  /** Whether users make copies of guests that have their own MACs, addresses and folders. */
+  readonly twins?: true;
   /** Gives each host a second pool, and adds users who move volumes between the two. */
   readonly poolMoves?: true;
   /** Adds devices, and VMs that compete for them. */

@@ -41,7 +41,7 @@ export function ownDataWorkloads(next: Workload['next']): Record<string, Workloa
 }
 
 /** Adopts and releases VMs in the host's driver, as the host's API does once the adoption or release is in the log. */
-function applyAdoptionsAndReleases({ id, loop, driver }: SimulatedHost): void {
+export function applyAdoptionsAndReleases({ id, loop, driver }: SimulatedHost): void {
   for (const vm of loop?.state.vmsOnHost(id) ?? []) {
     if (vm.releasing === true) {
       if (driver.manages(vm.name)) driver.release(vm.name, vm.uid);

@@ -285,8 +285,8 @@ export function poolsOf(
 }
 
 /** Whether a workload has these users. */
-export function hasSnapshotUsers({ data, ownData }: Workload): boolean {
-  return data !== undefined && ownData === undefined;
+export function hasSnapshotUsers({ data, ownData, twins }: Workload): boolean {
+  return data !== undefined && (ownData ?? twins) === undefined;
 }
 
 /** The users of a workload about snapshots or replicas. */

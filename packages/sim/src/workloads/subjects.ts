@@ -30,6 +30,7 @@ import { ShapingFeature } from './shaping.ts';
 import { StandbyFeature } from './standby.ts';
 import { startOrderFeature } from './start-order.ts';
 import { SwitchFeature } from './switches.ts';
+import { TwinsFeature } from './twins.ts';
 import { UnattendedFeature } from './unattended.ts';
 import { uplinkFeature } from './uplink.ts';
 import { vouchingFeature } from './vouching.ts';
@@ -65,6 +66,7 @@ export function featuresOf(
   if (workload.notifications) features.push(new NotificationFeature(world, random.fork('notify')));
   if (workload.devices) features.push(deviceFeature(world, random.fork('devices')));
   if (workload.ownData) features.push(new OwnDataFeature(world, state, random.fork('own data')));
+  if (workload.twins) features.push(new TwinsFeature(world, random.fork('twins'), trustsLeases));
   if (workload.poolMoves) features.push(poolMoveFeature(world, state, random.fork('pool moves')));
   if (workload.live) features.push(new LiveMigrationFeature(world, random.fork('live'), workload.mirrors));
   if (workload.switches) features.push(new SwitchFeature(world, random.fork('switches')));

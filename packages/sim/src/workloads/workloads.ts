@@ -14,6 +14,7 @@ import { REQUEST_WORKLOADS } from './request-workloads.ts';
 import { vmRead, vmWrite } from './requests.ts';
 import { SNAPSHOT_WORKLOADS } from './snapshot-workloads.ts';
 import { STORAGE_WORKLOADS } from './storage-workloads.ts';
+import { twinWorkloads } from './twins.ts';
 import { VM_WORKLOADS } from './vm-workloads.ts';
 
 /**
@@ -177,6 +178,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   },
   'mirror-backups': mirrorBackupWorkload(vmRead),
   ...ownDataWorkloads(vmRead),
+  ...twinWorkloads(vmRead),
   ...poolMoveWorkloads(vmRead),
   'ignored-stops': VM_WORKLOADS['ignored-stops'],
   cordons: {

@@ -5,6 +5,7 @@ import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import type { Cdroms, LastExit, ObservedKeys, ObservedVm, UsedVolume } from '@n3x/core/ports/driver';
 import type { Transfer } from '@n3x/core/ports/live';
 import type { ObservedSwitch } from '@n3x/core/ports/switch';
+import { blockIn } from './guest-blocks.ts';
 import type { Tenant } from './tenant.ts';
 
 /** The simulated state of one microVM and its process. */
@@ -158,6 +159,7 @@ export function toObservedVm(vm: MicroVm): ObservedVm {
   return {
     name,
     ...(vm.managed ? { managed: { uid, mark, epoch, builtGeneration, restarts, startedGeneration, again } } : {}),
+    ...(!vm.managed && process && { unmanagedRun: { macs: [blockIn(bootedRunner)?.mac ?? []].flat() } }),
     currentRunner: runner,
     ...(process === undefined ? {} : { process, bootedRunner }),
     ready,

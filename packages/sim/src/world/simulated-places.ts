@@ -4,11 +4,13 @@
  * real driver also refuses a start if an image has vanished from its host. The simulated driver does not, so that every
  * wrong decision shows.
  */
+
 import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
 import { hasOwnCode } from '@n3x/core/model/volume/vm-data';
 import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
+import { withBlock } from './guest-blocks.ts';
 import { dataPathsIn, declaredIn } from './guest-places.ts';
 import type { MicroVm } from './micro-vm.ts';
 import type { PlaceEvent } from './observer.ts';
@@ -65,7 +67,7 @@ export class SimulatedPlaces {
     const files = this.#filesOf(vm.name);
     const places = listed?.map((one): DataPlace => (files.has(one.path) ? { ...one, isOccupied: true } : one));
     const problem = droppedVolumeProblem(vm, places) ?? this.#renameProblem(vm, installed?.evaluated?.places, places);
-    return problem ?? { evaluated: { ...counted, ...(places && { places }) } };
+    return problem ?? { evaluated: withBlock({ ...counted, ...(places && { places }) }, runner) };
   }
 
   /**

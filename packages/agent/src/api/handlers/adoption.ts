@@ -16,7 +16,7 @@ import { type Vm, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { usedMib } from '@n3x/core/model/volume/volume';
 import { givenBackNotes } from '@n3x/core/notes/data-places';
 import { releasedSnapshotNotes } from '@n3x/core/notes/harms';
-import { fixedFlakeNotes, releaseNotes } from '@n3x/core/notes/own-flake';
+import { declaredReleaseNotes, fixedFlakeNotes, followedReleaseProblem, releaseNotes } from '@n3x/core/notes/own-flake';
 import { z } from 'zod';
 import { handOverText } from '../../drivers/microvm/host-units.ts';
 import type { Adoptable } from '../../drivers/vm/adoption.ts';
@@ -226,7 +226,10 @@ async function releaseVm(call: Call<'releaseVm'>): Promise<RouteResult<'releaseV
   const before = await call.stateFor('linearizable');
   const vm = knownVm(before, name);
   call.caller.permit({ type: 'vmRelease', name });
-  call.requireConsent(releasedSnapshotNotes(before, vm));
+  const followed = followedReleaseProblem(before, vm);
+  if (followed !== undefined)
+    throw new N3xError('N3X_REFUSED', `VM ${name} cannot be handed back: ${followed}`, { details: { name } });
+  call.requireConsent([...declaredReleaseNotes(vm), ...releasedSnapshotNotes(before, vm)]);
   await giveVolumesBack(call, vm);
   const host = vm.assignment === null ? undefined : before.host(vm.assignment.hostId);
   const notes = [...givenBackNotes(vm), ...(host === undefined ? [] : releaseNotes(vm, host.name))];

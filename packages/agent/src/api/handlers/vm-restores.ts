@@ -19,6 +19,7 @@ import {
   type RestoreChoices,
   type RestorePlan,
   restoredSpec,
+  testProblem,
   testSpec,
 } from '@n3x/core/machine/backup/draft';
 import { identityNotes } from '@n3x/core/machine/backup/identity-notes';
@@ -35,9 +36,11 @@ import { shortId } from '@n3x/core/model/backup/vm-backups';
 import { SET_LABEL } from '@n3x/core/model/set/vm-set';
 import { formatRetention } from '@n3x/core/model/snapshot/retention';
 import { PRIVILEGED } from '@n3x/core/model/user/role';
+import { guestAttributeField } from '@n3x/core/model/vm/flake-attribute';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { projectOf, qualifiedName } from '@n3x/core/model/vm/vm-name';
 import { emptyVolumeNotes, restoredGapNotes } from '@n3x/core/notes/backup-gaps';
+import { stoppedCopyNotes } from '@n3x/core/notes/collisions';
 import { specNotes } from '@n3x/core/notes/spec';
 import { copyNotes } from '@n3x/core/notes/successors';
 import { keptAccessNotes } from '@n3x/core/notes/vm-change';
@@ -159,13 +162,19 @@ async function createRestoredVm(
   for (const need of specNeeds(call.stateNow(), name, spec)) call.caller.require(need);
   const machine = restoredMachine(manifest, host);
   const protect = deletionProtection(call, manifest, name, after);
+  const collisionNotes = after === 'test' ? [] : stoppedCopyNotes(call.stateNow(), manifest, name, plan);
   const command = {
-    ...restoreCommand(manifest, plan, { name, uid: randomUUID(), after, of }),
+    ...restoreCommand(manifest, plan, {
+      name,
+      uid: randomUUID(),
+      after: collisionNotes.length > 0 ? 'stay' : after,
+      of,
+    }),
     ...(protect === true && { protect }),
     ...(schedules?.length && { schedules }),
   };
   const notes = [
-    ...leftOut.map(({ message }) => message),
+    ...[...collisionNotes, ...leftOut].map(({ message }) => message),
     ...(machine?.notes ?? []),
     ...(after === 'test' ? [] : planOvercommitNotes(state, plan)),
     ...(after === 'test' ? [] : identityNotes(state, manifest.name, name, spec)),
@@ -211,6 +220,12 @@ async function withLatestAccess(
   return kept.length === 0 ? answer : { ...answer, notes: [...(answer.notes ?? []), ...kept] };
 }
 
+/** Adds the guest's full attribute to the manifest of an earlier version, if its VM still knows it. */
+function withGuestAttribute(call: Pick<Call, 'stateNow'>, manifest: Manifest): Manifest {
+  const vm = call.stateNow().vm(manifest.name);
+  return vm === undefined ? manifest : { ...guestAttributeField({ ...vm, spec: manifest.spec }), ...manifest };
+}
+
 /** Reads a backup's manifest from its repository. */
 async function manifestOf(
   call: RestoreCall | Call<'getBackupManifest'>,
@@ -221,7 +236,7 @@ async function manifestOf(
   );
   // Use the VM's latest name. Under its name from before a rename, the VM would count as a copy, and lose its fixed
   // addresses and ports.
-  return { ...parseManifest(text, `backup ${shortId(id)}`), name: vm };
+  return withGuestAttribute(call, { ...parseManifest(text, `backup ${shortId(id)}`), name: vm });
 }
 
 /** `GET /v1/backups/manifest` */
@@ -284,10 +299,8 @@ async function testBackup(call: Call<'testBackup'>): Promise<RouteResult<'testBa
   const manifest = await manifestOf(call, backup);
   const choices = { name: qualifiedName(projectOf(backup.vm), `backup-test-${randomUUID().slice(0, 6)}`), host, pool };
   const spec = testSpec(restoredSpec(manifest, choices));
-  if (spec === undefined) {
-    const message = `VM ${backup.vm} is built from your own flake, so n3x cannot boot it without a network: restore it with --as`;
-    throw new N3xError('N3X_REFUSED', message);
-  }
+  const problem = testProblem(call.stateNow(), spec);
+  if (problem !== undefined) throw new N3xError('N3X_REFUSED', `VM ${backup.vm} cannot be tested yet: ${problem}`);
   return await createRestoredVm(
     call,
     manifest,
@@ -299,7 +312,8 @@ async function testBackup(call: Call<'testBackup'>): Promise<RouteResult<'testBa
 
 /** `POST /v1/vms/:name/import` */
 function importVm(call: Call<'importVm'>): Promise<RouteResult<'importVm'>> {
-  const { manifest, host, pool, start, strict } = call.body;
+  const { host, pool, start, strict } = call.body;
+  const manifest = withGuestAttribute(call, call.body.manifest);
   const choices = { ...call.params, host, pool, strict };
   return withLatestAccess(call, manifest, choices, (saved) =>
     createRestoredVm(call, saved, restoredSpec(saved, choices), choices, { after: start ? 'start' : 'stay' }),

@@ -6,8 +6,9 @@ import type { Command } from '@n3x/core/machine/command';
 import { findProject } from '@n3x/core/machine/project/find';
 import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { noteFields } from '@n3x/core/model/note';
+import { type Note, noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm/vm';
+import { sharingAtStart, yieldingCopyNotes } from '@n3x/core/notes/collisions';
 import { leftDataNotes } from '@n3x/core/notes/data-places';
 import { liveMigrationObstacle, newVmNotes } from '@n3x/core/notes/new-vm';
 import { notesToRepeat } from '@n3x/core/notes/once';
@@ -81,7 +82,15 @@ async function deleteVm(call: Call<'deleteVm'>): Promise<RouteResult<'deleteVm'>
 
 /** `POST /v1/vms/:name/start` */
 async function startVm(call: Call<'startVm'>): Promise<RouteResult<'startVm'>> {
-  return await runVmCommand(call, { type: 'vmSetPower', name: call.params.name, power: 'running', ...condition(call) });
+  const { name } = call.params;
+  const state = call.stateNow();
+  const vm = state.vm(name);
+  // If this state is old, the state machine refuses what was not accepted.
+  const sharing = vm && sharingAtStart(state, vm);
+  if (sharing !== undefined) call.requireConsent([sharing.note]);
+  const shares = sharing && { shares: sharing.shares };
+  const command = { type: 'vmSetPower', name, power: 'running', ...shares, ...condition(call) } as const;
+  return await runVmCommand(call, command, vm && yieldingCopyNotes(state, vm));
 }
 
 /** `POST /v1/vms/:name/stop` */
@@ -120,14 +129,18 @@ type ChangeCall = Call<'startVm'> | Call<'stopVm'> | Call<'restartVm'> | Call<'p
  * Runs a command on a VM and returns the changed VM. After a power command, the answer also has notes about the VM's
  * pending changes.
  */
-async function runVmCommand(call: ChangeCall, command: Command): Promise<RouteResult<'startVm'>> {
+async function runVmCommand(
+  call: ChangeCall,
+  command: Command,
+  notes: readonly Note[] = [],
+): Promise<RouteResult<'startVm'>> {
   const { name } = call.params;
   const before = call.backend.state()?.vm(name);
   const answer = await changedVm(call, name, await call.command(command));
   const after = before?.pending && call.backend.state()?.vm(name);
   const isAboutPower = command.type === 'vmSetPower' || command.type === 'vmRestart';
-  if (!before || !after || !isAboutPower) return answer;
-  return { ...answer, ...noteFields(pendingNotes(call.stateNow(), before, after)) };
+  const pending = before && after && isAboutPower ? pendingNotes(call.stateNow(), before, after) : [];
+  return { ...answer, ...noteFields([...notes, ...pending]) };
 }
 
 /** Handlers for VMs, by operation id. */

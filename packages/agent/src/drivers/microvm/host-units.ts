@@ -24,6 +24,23 @@ export async function isAutostarted(units: string, name: string): Promise<boolea
   return lines.some((line) => line.startsWith('Wants=') && line.split(/[=\s]/).includes(`microvm@${name}.service`));
 }
 
+/** Whether the host's configuration has settings for the VM's unit, as it has for each name in `services.n3x.adoptedVms`. */
+export async function hasUnitSettings(units: string, name: string): Promise<boolean> {
+  return (await unlessMissing(stat(join(units, `microvm@${name}.service.d`)), 'ENAMETOOLONG')) !== undefined;
+}
+
+/**
+ * The file that a guest leaves in its directory when it moves away from the host that has its block. It makes `current`
+ * a folder, which microvm.nix's `ln -sTf RUNNER current` cannot replace, and without a runner its unit does not start.
+ * So no generation of the host starts a second guest, not even one without n3x.
+ */
+export const MOVED_MARK = 'current/moved-by-n3x';
+
+/** The content of {@link MOVED_MARK}. */
+export function movedText(name: string): string {
+  return `n3x runs ${name} on another host. This folder keeps microvm.nix from starting a second guest here, with empty disks.\nRemove it if the VM no longer exists.\n`;
+}
+
 /** Returns the instruction that tells a user how to make the host's configuration leave a VM to n3x. */
 export function handOverText(name: string): string {
   return `add \`services.n3x.adoptedVms = [ "${name}" ];\` to the host's configuration and switch to it, which leaves the guest running`;

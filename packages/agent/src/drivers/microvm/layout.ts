@@ -19,6 +19,7 @@ import type { Stats } from 'node:fs';
 import { join, relative } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { isOwnVm, ownMarks } from '@n3x/core/host/marks';
+import { parseAttribute } from '@n3x/core/model/vm/flake-attribute';
 import type { Mark } from '@n3x/core/ports/mark';
 import { replaceFile } from '../../base/atomic-file.ts';
 import { bootMs } from '../../base/boot-clock.ts';
@@ -43,7 +44,7 @@ import { HOST_MARK_FILE, type MemberView, readMark, writeMark } from '../../base
 import type { Owner } from '../../base/owner.ts';
 import { clearDirectory, hasOnly } from '../../base/set-aside.ts';
 import { guardDirectory, takeDirectory } from './guard-directory.ts';
-import { isAutostarted, isDeclarative, SYSTEM_UNITS } from './host-units.ts';
+import { hasUnitSettings, isAutostarted, isDeclarative, MOVED_MARK, SYSTEM_UNITS } from './host-units.ts';
 import { MARKER_FILE, type Marker, readMarker, writeMarker } from './marker.ts';
 import { isVmFile } from './own-files.ts';
 
@@ -176,6 +177,22 @@ export class Layout {
     return isAutostarted(this.#options.systemUnits ?? SYSTEM_UNITS, name);
   }
 
+  /**
+   * Whether some generation of this host may have the VM in `microvm.vms`. `attribute` names the host and the guest in
+   * their flake.
+   */
+  async hasDeclared(name: string, attribute: string | undefined): Promise<boolean> {
+    const member = this.#options.member?.();
+    const { configuration, guest } = parseAttribute(attribute ?? '');
+    if (guest === name && configuration === member?.state.host(member.hostId)?.name) return true;
+    return await hasUnitSettings(this.#options.systemUnits ?? SYSTEM_UNITS, name);
+  }
+
+  async #hasMovedMark(name: string): Promise<boolean> {
+    const current = await unlessMissing(lstat(this.path(name, 'current')));
+    return current?.isDirectory() === true && (await exists(this.path(name, MOVED_MARK)));
+  }
+
   /** Like `claim`, but ignores the host's configuration. */
   async claimByFiles(name: string): Promise<Claim> {
     const directory = this.directory(name);
@@ -204,6 +221,7 @@ export class Layout {
 
   /** Whether a directory has a marker or a link to a runner, even a broken one. */
   async #hasVmFiles(name: string): Promise<boolean> {
+    if (await this.#hasMovedMark(name)) return false;
     for (const entry of ['current', 'booted', MARKER_FILE]) {
       if ((await unlessMissing(lstat(this.path(name, entry)))) !== undefined) return true;
     }
@@ -322,6 +340,7 @@ export class Layout {
     // Until now, the VMs' user could replace it with a link.
     if (!(await lstat(directory)).isDirectory()) throw new FileRefused(directory, 'is not a directory');
     if (this.owner !== undefined) await takeDirectory(directory, this.owner);
+    if (await this.#hasMovedMark(name)) await this.removeFolder(name, 'current');
     await this.sign(directory);
     await writeMarker(directory, marker);
   }

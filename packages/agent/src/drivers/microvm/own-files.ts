@@ -11,6 +11,7 @@ const FILES = [
   /^(?:console|build|supervisord|virtiofsd|virtiofsd-\d+)\.log(?:\.\d+)?$/,
   /^(?:definition|template)\/(?:.+\.nix|flake\.lock|n3x-settings)$/,
   /^\.unpacked\/.+$/,
+  /^current\/moved-by-n3x$/,
   /^seed\/(?:meta-data|user-data|vendor-data|network-config)$/,
   // From the runner of examples/tiny-guest.
   /^(?:initrd\.cpio|\.kvm|\.initrd\.\d+\/.+)$/,

@@ -2,9 +2,11 @@
  * Records a build's places, which are the images and shares where its guest keeps data. Prevents a guest from starting
  * with an empty place where it had data. The source of a share is its directory on the host.
  */
+
 import { join, relative } from 'node:path';
 import { locatePlaces } from '@n3x/core/guest/data-places';
 import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
+import { isWrittenByFullPath } from '@n3x/core/model/vm/claims';
 import { type DataPlace, isBelow, isInVmDirectory, isOnDisk, isSamePlace } from '@n3x/core/model/volume/data-place';
 import { dataPlaceText } from '@n3x/core/model/volume/data-place-text';
 import { isOnSharedStorage, serves } from '@n3x/core/model/volume/vm-data';
@@ -63,9 +65,9 @@ function isInput(place: DataPlace): boolean {
  * path (`isOccupied`), and why it cannot become a volume (`obstacle`).
  */
 async function onThisHost(layout: Layout, name: string, evaluated: DataPlace): Promise<DataPlace> {
-  const { isOccupied: _, obstacle: known, ...place } = evaluated;
+  const { isOccupied: _, isRemote: _remote, obstacle: known, ...place } = evaluated;
   if (isInput(place)) return { ...place, ...(!(await isVacant(place.path)) && { isOccupied: true }) };
-  if (!isInVmDirectory(place)) return evaluated;
+  if (!isInVmDirectory(place)) return { ...place, ...(known && { obstacle: known }) };
   const cannotMount = place.type === 'share' && !(await canMountShares());
   // A share's obstacle depends on whether this host can mount. An image keeps the obstacle from the evaluation.
   const obstacle = cannotMount ? 'mounts' : place.type === 'image' && known;
@@ -141,6 +143,14 @@ async function refuseMissingInputs(layout: Layout, vm: DriverVm, places: readonl
   }
 }
 
+/** Rejects if the build for the test of a backup can still write to something of the original. */
+function refuseReachOut({ isolated }: DriverVm, places: readonly DataPlace[]): void {
+  const place = isolated && places.find((one) => !isOnDisk(one) || isWrittenByFullPath(one));
+  if (!place) return;
+  const message = `a test could write to the original's data through ${dataPlaceText(place)}: declare its disks in microvm.volumes, or check the backup with \`n3xctl backup verify\``;
+  throw new DriverFailure('Unsupported', message, false);
+}
+
 /** Records the places of a build that is about to be installed. Rejects with `DataDropped` or `VolumeMissing` if it must not be. */
 export async function installPlaces(
   layout: Layout,
@@ -149,6 +159,7 @@ export async function installPlaces(
   evaluated?: readonly DataPlace[],
 ): Promise<void> {
   const located = locatePlaces(evaluated ?? [], layout.directory(vm.name), vm.spec);
+  refuseReachOut(vm, located);
   await refuseMissingInputs(layout, vm, located);
   await noteCreatedImages(layout, vm.name);
   const places: DataPlace[] = [];
@@ -217,7 +228,7 @@ export async function noteCreatedImages(layout: Layout, name: string): Promise<v
  * would. `seen` is the place's record from the last start.
  */
 async function missingDataReason(
-  { name, spec, detachedPaths }: DriverVm,
+  { name, spec, detachedPaths, filledPaths }: DriverVm,
   place: DataPlace,
   fullPath: string,
   seen?: PlacesRecord['seen'][number],
@@ -229,6 +240,9 @@ async function missingDataReason(
     return `was on ${seen.mount}, which is not mounted: mount it, or copy the data to ${fullPath}`;
   if (detachedPaths?.includes(place.path) && (await isVacant(fullPath)))
     return `has lost its volume, and would be empty: stop the VM, and run \`n3xctl volume attach UID ${name}\`, or take that path out of its configuration`;
+  // Without `seen`, the guest has not started here. microvm.nix's host module makes an empty folder for each share.
+  if (seen === undefined && filledPaths?.includes(place.path) && (await isVacant(fullPath)))
+    return `is missing or empty on this host, but had files on the last one: mount the shared storage at ${fullPath}, or copy the files there`;
   // The place must exist if it did at the last start, or if only the host can provide it.
   const isExpected = (seen !== undefined && !seen.isNew) || isOnSharedStorage(spec, place) || isInput(place);
   if (!isExpected || (await isThere(fullPath))) return undefined;

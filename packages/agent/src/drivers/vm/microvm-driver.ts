@@ -199,6 +199,7 @@ export class MicrovmDriver implements DriverPort {
     [this.#actions, this.#standbyActions] = this.#makeActions(options);
     this.#observer = new Observer({
       layout,
+      supervisor: choice.kind === 'systemd' ? this.#systemd : this.#direct,
       supervisorOf: (marker) => this.#supervisorOf(marker),
       frozen: this.#frozen,
       agents: this.agents,

@@ -2,6 +2,7 @@
  * Reads the parts of an `ObservedVm` that come from files in the VM's directory. One of them is the marker, in which
  * n3x records the VM's identity and its runs.
  */
+
 import type { EvaluatedTap } from '@n3x/core/model/vm/revision';
 import type { LastExit, ObservedVm } from '@n3x/core/ports/driver';
 import { exists } from '../../base/files.ts';
@@ -11,6 +12,7 @@ import { readGuest } from '../microvm/guest-file.ts';
 import type { Layout, VmRecords } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readPlacesRecord } from '../microvm/places-file.ts';
+import { readMacs } from '../microvm/runner-macs.ts';
 import { readTaps } from '../microvm/taps-file.ts';
 import { readKilled } from './supervise/killed-file.ts';
 import { hasLostLease } from './supervise/run-end.ts';
@@ -51,12 +53,14 @@ export async function readBuild(
   const record = evaluated?.disks === undefined ? undefined : await readPlacesRecord(layout, name);
   // The places count only if they were recorded for the current runner, or if there is no current runner.
   const places = record?.runner === (links.currentRunner ?? record?.runner) ? record?.places : undefined;
+  const macs = record === undefined || links.currentRunner === undefined ? [] : await readMacs(links.currentRunner);
   return {
     ...(evaluated === undefined
       ? {}
       : {
           evaluated: {
             ...evaluatedOf(evaluated, await readTaps(layout, name)),
+            ...(macs.length > 0 && { macs }),
             ...(guest && { guest }),
             ...(places && { places }),
           },

@@ -35,6 +35,7 @@ async function started(t: Test, scripts: Readonly<Record<string, (directory: str
   let seen: ObservedVm | undefined;
   const observer = new Observer({
     layout,
+    supervisor,
     supervisorOf: () => supervisor,
     exec,
     frozen: new FrozenVms(() => fence),

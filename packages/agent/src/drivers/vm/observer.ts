@@ -26,6 +26,7 @@ import type { VmProcess } from '../usage/counters.ts';
 import { CONSOLE_LOG, printsToJournal } from './console/console.ts';
 import type { FrozenVms } from './frozen-vms.ts';
 import { managedOf, readBuild, readLastEnd, readRunners } from './observed-files.ts';
+import { PlainPlaces } from './plain-places.ts';
 import { listensOn } from './ports/host-sockets.ts';
 import { guestAccepted } from './ports/qemu-forward.ts';
 import { GuestSigns } from './probes/guest-signs.ts';
@@ -34,6 +35,7 @@ import { type Condition, ProbeLoop, UNPROBED } from './probes/probe-loop.ts';
 import { StalledGuests } from './probes/stalled-guests.ts';
 import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
 import type { Switches } from './switch/switches.ts';
+import { UnmanagedGuests } from './unmanaged-guests.ts';
 import { UsedVolumes } from './used-volumes.ts';
 
 /** Time in ms between two full checks, and between two checks of the known processes. */
@@ -49,6 +51,8 @@ const COMMAND_OUTPUT_BYTES = 4096;
 export interface ObserverOptions {
   readonly layout: Layout;
   readonly supervisorOf: (marker: Marker) => Supervisor;
+  /** Finds the processes of microVMs that n3x does not manage. */
+  readonly supervisor: Pick<Supervisor, 'findForeign'>;
   readonly frozen: FrozenVms;
   readonly agents?: GuestAgents;
   readonly switches?: Pick<Switches, 'observe'>;
@@ -92,6 +96,8 @@ export class Observer {
   /** What each guest shows by its console and its reboots, by pid. */
   readonly #signs = new Map<number, GuestSigns>();
   readonly #volumes: UsedVolumes;
+  readonly #places: PlainPlaces;
+  readonly #unmanaged: UnmanagedGuests;
   /** Pids at the last check, by VM. */
   #runningPids = new Map<string, number>();
   #watched = new Map<string, DriverVm>();
@@ -102,6 +108,8 @@ export class Observer {
   constructor(options: ObserverOptions) {
     this.#options = options;
     this.#volumes = new UsedVolumes(options.layout);
+    this.#places = new PlainPlaces(options.layout, () => this.refresh(), options.onError);
+    this.#unmanaged = new UnmanagedGuests(options.supervisor);
   }
 
   /** Starts periodic checks. */
@@ -181,8 +189,10 @@ export class Observer {
       const vm = await this.#observeVm(name, surveys);
       if (vm === undefined) continue;
       if (vm.process !== undefined) running.set(name, vm.process.pid);
-      found.push(vm);
+      found.push(await this.#places.describe(vm, watched.get(name)));
     }
+    this.#places.endCheck();
+    this.#unmanaged.forgetUnused();
     for (const [name, probed] of this.#probes) {
       // A frozen or paused guest answers no probe, and that must not count against it.
       const pid = running.get(name);
@@ -213,7 +223,10 @@ export class Observer {
     // cluster or host left it.
     if (claim.kind === 'foreign') {
       const { left } = claim;
-      return { name, ...(left === undefined ? {} : { managed: managedOf(left, layout) }), ...links, ready: false };
+      const run = await this.#unmanaged
+        .observe(name, links, this.#pollCount % UPKEEP_EVERY === 0)
+        .catch(this.#options.onError);
+      return { name, ...(left && { managed: managedOf(left, layout) }), ...links, ...run, ready: false };
     }
     // A managed VM without a mark, which names its cluster and host, gets one now.
     if (claim.mark === undefined) await layout.sign(layout.directory(name));

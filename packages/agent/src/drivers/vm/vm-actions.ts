@@ -25,7 +25,8 @@ import type { FenceDirectory } from '../fence/fence-directory.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { readBuilt, writeBuilt } from '../microvm/built-file.ts';
 import { handOverSockets } from '../microvm/guard-directory.ts';
-import { writeGuest } from '../microvm/guest-file.ts';
+import { readGuest, writeGuest } from '../microvm/guest-file.ts';
+import { MOVED_MARK, movedText } from '../microvm/host-units.ts';
 import { type Marker, type StartCause, withoutStart } from '../microvm/marker.ts';
 import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/runner.ts';
 import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secrets-link.ts';
@@ -444,7 +445,7 @@ export class VmActions {
     await noteCreatedImages(layout, name);
   }
 
-  async #remove({ name, uid, discard }: Extract<DriverAction, { type: 'remove' }>): Promise<void> {
+  async #remove({ name, uid, discard, livesOn }: Extract<DriverAction, { type: 'remove' }>): Promise<void> {
     const { layout, supervisorOf } = this.#context;
     const claim = await layout.claim(name);
     // For a VM that n3x does not manage, this throws `NotManaged`.
@@ -459,16 +460,20 @@ export class VmActions {
     }
     await this.#context.supervisor.forget(name);
     await detachDeclared(this.#context, name);
+    const attribute = livesOn && (await readGuest(layout, name))?.attribute;
     await layout.remove(name, discard);
+    if (livesOn && (await layout.hasDeclared(name, attribute)))
+      await layout.writeFile(name, MOVED_MARK, movedText(name));
   }
 }
 
-/** Returns the evaluated resources without the fields that markers do not store: taps, guest and places. */
+/** Returns the evaluated resources without the fields that markers do not store: taps, MACs, guest and places. */
 export function markerResources({
   taps: _,
+  macs: _macs,
   guest: _guest,
   places: _places,
   ...resources
-}: Evaluated): Omit<Evaluated, 'taps' | 'guest' | 'places'> {
+}: Evaluated): Omit<Evaluated, 'taps' | 'macs' | 'guest' | 'places'> {
   return resources;
 }

@@ -95,8 +95,12 @@ A path given as a flake must exist at the same place on the host that builds the
     description: 'start VMs',
     work: { until: 'the guests have booted' },
     examples: ['n3xctl vm start web --wait', 'n3xctl vm start web db'],
+    notes:
+      'A copy does not start beside its original if both would collide. --yes lets it share folders and addresses.',
     load: async () => (await import('./power.ts')).start,
-  }).argument(...VMS_OR_SETS);
+  })
+    .argument(...VMS_OR_SETS)
+    .option(...YES);
   add({
     name: 'stop',
     description: 'shut VMs down',

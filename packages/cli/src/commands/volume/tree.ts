@@ -34,11 +34,11 @@ export function addVolumes(program: Command, terminal: Terminal): void {
     .argument('[new]', 'NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, keep');
   add({
     name: 'adopt',
-    description: "turn the images and shares in a VM's directory into volumes",
+    description: "turn the images in a VM's directory, and named shares, into volumes",
     work: { until: 'the data is in the volumes, and a running VM is ready again', waits: true },
     examples: ['n3xctl volume adopt wiki', 'n3xctl volume adopt wiki /persist --size 50G --pool fast'],
     notes:
-      'The guest is stopped while its data is taken over. Its configuration stays as it is. `n3xctl vm release` gives the data back.',
+      'The guest is stopped while its data is taken over. Its configuration stays as it is. The host sees the files of a share only while the guest runs. `n3xctl vm release` gives the data back.',
     load: async () => (await import('./adopt.ts')).adopt,
   })
     .option('--pool <pool>', 'the pool of the volumes (default: default)')
@@ -47,7 +47,7 @@ export function addVolumes(program: Command, terminal: Terminal): void {
       "the size of each share's volume (default: 10G or twice its content, if the pool has room)",
     )
     .argument('<vm>', 'name of the VM')
-    .argument('[path...]', 'only these images and shares, by their paths or mount points');
+    .argument('[path...]', 'images and shares, by their paths or mount points (default: all images)');
   addAttach(add);
   addSettings(add);
   addPools(verbsOf(volume.command('pool').alias('pools').description('list the pools of the hosts'), terminal));

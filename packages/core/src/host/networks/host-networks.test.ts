@@ -141,8 +141,6 @@ t.test('a tap that two flakes name belongs to the VM that runs', (t) => {
   }
   const guests = hostNetworks(cluster.state, 1).networks[0]?.guests.filter(({ tap }) => tap === 'vm-own');
   t.match(guests, [{ vm: 'two' }]);
-  const vm = cluster.state.vm('one');
-  t.match(vm && networkBlocker(cluster.state, vm, new Map()), { reason: 'SameMac', message: /VM two .* same MAC/ });
   t.end();
 });
 

@@ -199,31 +199,13 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
   };
 }
 
-/**
- * Returns the name of another VM with the same MAC on the same network. Only the MACs of a user's flake can collide.
- */
-function vmWithSameMac(state: ClusterState, vm: Vm, network: string, mac: string): string | undefined {
-  if (vm.spec.source.kind !== 'flake') return undefined;
-  for (const other of state.vms()) {
-    const hasMac = other.allocation.macs.includes(mac) || other.status.evaluated?.taps?.some((tap) => tap.mac === mac);
-    if (other.name === vm.name || !hasMac) continue;
-    if (connectedInterfaces(state, other).some((one) => one.on.name === network && one.mac === mac)) return other.name;
-  }
-  return undefined;
-}
-
 /** Why the VM must not start yet: a network that it is on does not work on this host. Undefined when it may start. */
 export function networkBlocker(
   state: ClusterState,
   vm: Vm,
   observed: ReadonlyMap<string, ObservedNetwork>,
 ): StartBlocker | undefined {
-  for (const { on, mac } of connectedInterfaces(state, vm)) {
-    const twin = vmWithSameMac(state, vm, on.name, mac);
-    if (twin !== undefined) {
-      const message = `VM ${twin} on its network ${on.name} has the same MAC ${mac}: give one of them another`;
-      return { phase: 'failed', reason: 'SameMac', message };
-    }
+  for (const { on } of connectedInterfaces(state, vm)) {
     const found = observed.get(on.name);
     if (found === undefined || found.createdIndex !== on.createdIndex) {
       return { phase: 'building', reason: 'ConnectingNetwork', message: `waits for its network ${on.name}` };

@@ -2,6 +2,7 @@
  * Decides the next step for a VM that is assigned to this host, and adds its actions and reports to the reconciliation
  * pass. `found` is the VM as the driver has observed it, and a step's `seen` is the phase and reason to report.
  */
+
 import { firstFew } from '../../base/first-few.ts';
 import { inForce } from '../../machine/in-force.ts';
 import { same } from '../../machine/state/difference.ts';
@@ -13,6 +14,7 @@ import { stoppingFirst } from '../stop-order/rules.ts';
 import { volumeBlocker } from '../volumes/start-blocker.ts';
 import { heldForAwaitedHosts } from './awaited-hosts.ts';
 import { withCdroms } from './cdroms.ts';
+import { isUnreported, withClaims } from './claims.ts';
 import { confirmationOf } from './confirmations.ts';
 import { withMissingDevice } from './devices.ts';
 import { withKeys } from './keys.ts';
@@ -136,7 +138,7 @@ function reportProgress(pass: Pass, vm: Vm, action: DriverAction, found: Observe
  * itself keeps running.
  */
 function confirmRelease({ input, result }: Pass, vm: Vm, { epoch }: Assignment, found: ObservedVm | undefined): void {
-  if (found?.managed !== undefined) return;
+  if (found?.managed !== undefined || isUnreported(input.state, input.hostId, found)) return;
   result.removed.push({ type: 'vmRemoved', hostId: input.hostId, name: vm.name, uid: vm.uid, epoch });
 }
 
@@ -210,6 +212,7 @@ function convergeOnSpec(pass: Pass, vm: Vm, assignment: Assignment, found: Obser
     step = withMissingDevice(found, step);
     step = withKeys(input, vm, found, step);
   }
+  step = withClaims(state, vm, found, step);
   step = withOrder(pass, vm, found, withSparing(input, vm, found, withUnreadableVolume(pass, vm, step)));
   const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
   if (inUse !== undefined) result.ports.push(inUse);

@@ -40,6 +40,15 @@ export function neededVolumes(vm: Vm): Pick<DriverVm, 'neededVolumes' | 'neededP
   return { ...detached, neededVolumes: used.map(({ name }) => name), neededPaths };
 }
 
+/** Returns the shares on shared storage that had files when the guest last ran. */
+export function filledPaths(vm: Vm): Pick<DriverVm, 'filledPaths'> {
+  if (vm.spec.sharedStorage === undefined) return {};
+  const filled = (vm.dataPlaces ?? []).filter(
+    (place) => place.type === 'share' && place.isOccupied === true && storageOf(vm, place) === 'shared',
+  );
+  return filled.length === 0 ? {} : { filledPaths: filled.map(({ path }) => path) };
+}
+
 /** Returns why a build with these places would drop the data of this volume, if it would. */
 function volumeProblem(vm: DriverVm, volume: AttachedVolume, places: readonly DataPlace[]): string | undefined {
   const { name, declared, fsType, uid } = volume;

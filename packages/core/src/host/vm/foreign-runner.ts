@@ -27,6 +27,6 @@ function expectedRunner(vm: Vm): string | undefined {
 }
 
 /** Strips from an evaluation where the guest keeps data, because a foreign runner may keep data elsewhere too. */
-export function withUnknownData({ vcpu, memoryMib, taps, guest }: Evaluated): Evaluated {
-  return { vcpu, memoryMib, ...(taps && { taps }), ...(guest && { guest }) };
+export function withUnknownData({ vcpu, memoryMib, taps, macs, guest }: Evaluated): Evaluated {
+  return { vcpu, memoryMib, ...(taps && { taps }), ...(macs && { macs }), ...(guest && { guest }) };
 }

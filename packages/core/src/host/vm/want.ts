@@ -19,7 +19,7 @@ import { isMigrationUnderWay } from '../../ports/live.ts';
 import type { StartBlocker } from '../volumes/start-blocker.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { hasLostBuild, judgeBuild, judgeGuest, judgeStart, runsBuild, seenUpdating } from './build-trial.ts';
-import { discardedPaths, neededVolumes, placesAreKnown } from './data-places.ts';
+import { discardedPaths, filledPaths, neededVolumes, placesAreKnown } from './data-places.ts';
 import { afterEnd, exitText, ownExitOf } from './ended.ts';
 import { leaseBlocker, SEEN_FROZEN } from './lease-lost.ts';
 import type { Seen } from './seen.ts';
@@ -97,7 +97,9 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     ...(vm.hardware === undefined ? {} : { hardware: vm.hardware }),
     ...(vm.keyChange === undefined ? {} : { keyChange: vm.keyChange }),
     ...(vm.clonedFrom?.needsOwnKeys && { needsOwnKeys: true }),
+    ...(vm.isolated === undefined ? {} : { isolated: vm.isolated }),
     ...neededVolumes(vm),
+    ...filledPaths(vm),
     ...known,
   };
 }
@@ -171,7 +173,15 @@ export function stepToGone(
   const stopped = observed.process === undefined && attempt !== undefined && attempt.failure === undefined;
   if (!stopped) return stepWithBackoff(stop, name, backoff, nowMs);
   const discard = owner === undefined ? [] : discardedPaths(owner);
-  return stepWithBackoff({ type: 'remove', name, uid, ...(discard.length > 0 && { discard }) }, name, backoff, nowMs);
+  const livesOn = owner?.spec.source.kind === 'flake' && !owner.deleting;
+  const remove: DriverAction = {
+    type: 'remove',
+    name,
+    uid,
+    ...(discard.length > 0 && { discard }),
+    ...(livesOn && { livesOn }),
+  };
+  return stepWithBackoff(remove, name, backoff, nowMs);
 }
 
 /** The status of a VM whose stop waits, because a kill would lose the writes that QEMU holds. */

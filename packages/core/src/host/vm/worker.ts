@@ -23,6 +23,7 @@ import { unrecordedOn } from '../volumes/guest-volumes.ts';
 import { VolumeWorker } from '../volumes/worker.ts';
 import { type FindWorker, type Schedule, type WholeTurn, Worker, type WorkerHost } from '../worker.ts';
 import { Backoff } from './backoff.ts';
+import { unmanagedGuests } from './claims.ts';
 import { deviceReleases } from './devices.ts';
 import { isLookup, Lookups } from './lookups.ts';
 import { OrderWaits } from './order-waits.ts';
@@ -283,6 +284,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const host = state.host(this.host.id);
     if (host === undefined || this.#hostInfo === null || state.cluster === undefined) return;
     const leftovers = this.#leftovers(observed) ?? host.facts?.others;
+    const unmanaged = observed === null ? host.facts?.unmanaged : unmanagedGuests(observed);
     const { commandFormat } = state.cluster;
     const measured = this.#hostInfo.facts.pools && this.#volumes.poolFacts(this.#hostInfo.facts.pools, host, wallMs);
     const pools = measured?.map((pool) => factsInForce(state, pool));
@@ -291,8 +293,8 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       ? unrecordedOn({ state, hostId: host.id, observed, volumes: this.#volumes })
       : host.facts?.unrecorded;
     // The inputs are compared by identity, so the parts that are new objects in each run become one JSON text.
-    const needsNoJson = pools === undefined && lostInRecovery === undefined && typeof leftovers !== 'object';
-    const findingsKey = needsNoJson ? leftovers : JSON.stringify([leftovers, pools, lostInRecovery]);
+    const needsNoJson = (pools ?? lostInRecovery ?? unmanaged) === undefined && typeof leftovers !== 'object';
+    const findingsKey = needsNoJson ? leftovers : JSON.stringify([leftovers, pools, lostInRecovery, unmanaged]);
     const reportInputs = [host, this.#hostInfo, this.#networks.facts, commandFormat, isBroken, problem, findingsKey];
     if (reportInputs.every((part, at) => part === this.#lastReportInputs[at])) return;
     // Until the drivers have reported, keep the facts that the log has. A restart of n3xd must not make the host lose
@@ -308,6 +310,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       ...(pools === undefined ? {} : { pools }),
       ...(fence === undefined ? {} : { fence }),
       ...(leftovers === undefined || leftovers === 'none' ? {} : { others: leftovers }),
+      ...(unmanaged && { unmanaged }),
       ...(lostInRecovery && { unrecorded: lostInRecovery }),
       ...(this.#networks.facts ?? {
         ...(trunk && { trunk }),

@@ -26,6 +26,7 @@ import { since } from '../../model/since.ts';
 import { quiesceSchema } from '../../model/snapshot/snapshot.ts';
 import { bootIdentitySchema } from '../../model/vm/boot.ts';
 import { stateVersionSchema } from '../../model/vm/built.ts';
+import { copyOfSchema } from '../../model/vm/claim.ts';
 import { VOLUMES_MAX, vmSpecSchema } from '../../model/vm/vm.ts';
 import { hardwareRevisionSchema } from '../../model/vm/vm-io.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
@@ -84,6 +85,8 @@ const restore = z.strictObject({
   /** The volumes that the backup lacks. They begin empty, and stay out of backups. */
   excluded: since(8, 'refuse', z.array(nameSchema).max(VOLUMES_MAX).optional()),
   annotations: since(8, 'omit', annotationsSchema.optional()),
+  /** The VM that was saved. */
+  copyOf: since(9, 'omit', copyOfSchema.optional()),
   /** The VM is protected against deletion once it has its data. */
   protect: since(8, 'omit', optionalTrue),
   /** The schedules whose retention applies to the backups of the original VM. */

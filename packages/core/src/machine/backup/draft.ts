@@ -17,7 +17,9 @@ import { VM_FIELDS } from '../../model/vm/fields/table.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { projectOf, qualifiedName } from '../../model/vm/vm-name.ts';
 import { cannotReplicateLive, isPoolVolatile, poolFailure, poolNames } from '../../model/volume/pool.ts';
+import { hasOwnCode } from '../../model/volume/vm-data.ts';
 import { DEFAULT_POOL, type DeclaredVolume } from '../../model/volume/volume.ts';
+import { CLAIMS_SINCE } from '../claim/collisions.ts';
 import { whyUnusable } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
@@ -119,7 +121,9 @@ export function restoredSpec(manifest: SavedVm, { name, host, pool }: RestoreCho
   const isCopy = name !== manifest.name;
   if (source.kind === 'flake') {
     const networks = source.networks?.map((one) => (isCopy ? { network: one.network } : one));
-    return { ...spec, placement, source: networks === undefined ? source : { ...source, networks } };
+    // A host's attribute selects the guest by the name of the VM.
+    const attribute = (isCopy && manifest.guestAttribute) || source.attribute;
+    return { ...spec, placement, source: { ...source, attribute, ...(networks && { networks }) } };
   }
   const volumes = source.volumes.map(({ from: _, ...volume }, position) => ({
     ...volume,
@@ -137,9 +141,14 @@ export function restoredSpec(manifest: SavedVm, { name, host, pool }: RestoreCho
   return { ...spec, placement, source: { ...source, volumes, interfaces, forwards } };
 }
 
-/** The spec for a test: no network, and nothing that affects other VMs. Undefined for a user's own flake. */
-export function testSpec(spec: VmSpec): VmSpec | undefined {
-  if (spec.source.kind === 'flake') return undefined;
+/** Why a VM with this spec cannot be tested yet. A host of an earlier version would boot it as it is. */
+export function testProblem(state: ClusterState, spec: VmSpec): string | undefined {
+  if (!hasOwnCode(spec) || inForce(state, CLAIMS_SINCE)) return undefined;
+  return 'its own Nix code can be cut off from the network and from its live data only when all hosts are upgraded';
+}
+
+/** The spec for a test: no network, and nothing that affects other VMs. Its host isolates what Nix code adds. */
+export function testSpec(spec: VmSpec): VmSpec {
   // Each field of the spec says how a test changes it.
   return VM_FIELDS.reduce((tested, field) => field.forBackupTest(tested), spec);
 }
@@ -366,7 +375,7 @@ function optionOn(state: State, host: Host, base: VmSpec, choices: RestoreChoice
 }
 
 /** Drafts the restored VM as a stopped VM, only to check its spec and its placement. */
-function draftOf(
+export function draftOf(
   state: State,
   name: string,
   spec: VmSpec,

@@ -25,6 +25,7 @@ export function restoreCommand(
     /** The name in the label of each volume's file system. `madeAs` is set if the volume was renamed. */
     labels: allVolumes(saved).map(({ name: own, madeAs }) => madeAs ?? own),
     specSizes: volumeSpecs(saved.spec).map(({ sizeMib }) => sizeMib),
+    copyOf: { name: saved.name, uid: saved.uid },
     ...(of && { of }),
     ...(declared && { declared }),
     ...(stateVersion === undefined ? {} : { stateVersion }),

@@ -11,6 +11,7 @@ import { FIRST_HARDWARE } from '../../model/vm/hardware-revision.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { aboutVm } from '../about.ts';
+import { CLAIMS_SINCE } from '../claim/collisions.ts';
 import { inForce } from '../in-force.ts';
 import { unfit } from '../placement/assign.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
@@ -82,11 +83,17 @@ export function restoredMachine(
   };
 }
 
+/** The `copyOf` of the VM `name`, which is made from `saved`. That may be a copy itself, or have been restored since. */
+export function firstOriginal(state: ClusterState, saved: NonNullable<Vm['copyOf']>, name: string): typeof saved {
+  const living = saved.name === name ? undefined : state.vm(saved.name);
+  return { name: saved.name, uid: living?.copyOf?.uid ?? living?.uid ?? saved.uid };
+}
+
 /**
  * Stores a restored VM with the details from its backup, and emits a warning event for the settings that were left out.
  */
 export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'backupRestore'>): void {
-  const { stateVersion, identity, specSizes, of, leftOut = [] } = command;
+  const { stateVersion, identity, specSizes, of, leftOut = [], copyOf, after } = command;
   let { source } = vm.spec;
   if (specSizes !== undefined && source.kind === 'inline') {
     // The quota and the free space were checked with the real sizes, so the spec may only get smaller sizes.
@@ -103,6 +110,8 @@ export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'bac
     ...(identity && { identity }),
     ...(vm.hardware && { hardware: command.hardware ?? FIRST_HARDWARE }),
     ...(of !== undefined && inForce(tx.state, 6) ? { restoredFrom: of.backup } : {}),
+    ...(copyOf && { copyOf: firstOriginal(tx.state, copyOf, vm.name) }),
+    ...(after === 'test' && inForce(tx.state, CLAIMS_SINCE) && { isolated: true as const }),
   });
   // The backups of the original VM's schedules keep their retention, so the new VM gets a record for each of those
   // schedules.

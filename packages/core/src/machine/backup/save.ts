@@ -4,6 +4,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import type { BackupJob, SavedVm } from '../../model/backup/backup-job.ts';
 import type { Host } from '../../model/host/host.ts';
 import { snapshotId } from '../../model/snapshot/snapshot.ts';
+import { guestAttributeField } from '../../model/vm/flake-attribute.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { unsavedText } from '../../model/volume/data-place-text.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
@@ -89,6 +90,7 @@ export function capture(
     uid,
     spec,
     pins,
+    ...(inForce(tx.state, 9) && guestAttributeField(vm)),
     ...(stateVersion === undefined ? {} : { stateVersion }),
     ...(identity && { identity }),
     ...(vm.hardware && { hardware: vm.hardware }),

@@ -15,6 +15,7 @@ import { LABELS_MAX, type Labels } from '../../model/names.ts';
 import { poolFailure, poolHealth } from '../../model/volume/pool.ts';
 import { setAsideText } from '../../model/volume/set-aside-text.ts';
 import { aboutHost } from '../about.ts';
+import { withRunningReleased } from '../claim/released.ts';
 import { supportsFormat } from '../format-range.ts';
 import type { Entry } from '../kind.ts';
 import { finishInstall } from '../netboot/install.ts';
@@ -204,13 +205,8 @@ export function applyHostReport(tx: Transaction, command: HostCommand<'hostRepor
   const hasSameConfig = same(host.settings, settings) && same(host.addresses, command.addresses);
   if (hasSameConfig && same(host.facts, command.facts)) return unchanged();
   const upgraded = host.facts !== undefined && host.facts.n3xVersion !== command.facts.n3xVersion;
-  tx.put({
-    ...host,
-    generation: hasSameConfig ? host.generation : host.generation + 1,
-    addresses: command.addresses,
-    settings,
-    facts: command.facts,
-  });
+  const generation = hasSameConfig ? host.generation : host.generation + 1;
+  tx.put(withRunningReleased({ ...host, generation, addresses: command.addresses, settings, facts: command.facts }));
   // `others` are the leftovers of another cluster or host on its disks.
   const { others } = command.facts;
   if (others !== undefined && !same(host.facts?.others, others)) {

@@ -259,8 +259,9 @@ function noRoomText(set: VmSet, progress: SetProgress): string | undefined {
   const { places } = progress;
   const empty = places.find(({ vm }) => vm === undefined);
   if (empty !== undefined && progress.noRoom !== undefined) return `${empty.name} ${progress.noRoom}`;
-  const held = places.find(({ vm }) => vm?.overQuota !== undefined);
-  if (held?.vm !== undefined && set.power !== 'stopped') return `${held.name} is held: ${held.vm.overQuota}`;
+  const held = places.find(({ vm }) => (vm?.overQuota ?? vm?.collision) !== undefined);
+  if (held?.vm !== undefined && set.power !== 'stopped')
+    return `${held.name} is held: ${held.vm.overQuota ?? held.vm.collision?.message}`;
   return undefined;
 }
 

@@ -15,6 +15,7 @@ import { predecessorNames } from '../../model/start-order/start-order.ts';
 import { isFenced, type Vm, vmPriority, vmVolumes } from '../../model/vm/vm.ts';
 import { awaitsLookup } from '../../model/vm/vm-pins.ts';
 import { isElsewhere, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
+import { ClaimIndex } from './claim-index.ts';
 import { ImageIndexes } from './image-indexes.ts';
 import { LabelCounts } from './label-counts.ts';
 import { type Loads, Occupancy } from './occupancy.ts';
@@ -58,6 +59,7 @@ export class VmIndexes implements Loads {
   readonly snapshots = new SnapshotIndexes();
   readonly images = new ImageIndexes();
   readonly unused = new UnusedData();
+  readonly claims = new ClaimIndex();
   readonly devices = new Map<string, Device>();
   readonly #byHost = new Map<number, HostIndex>();
   readonly #zoneOfHost = new Map<number, string>();
@@ -400,6 +402,7 @@ export class VmIndexes implements Loads {
   /** Call this when a VM was replaced. `before` is absent for a new VM, `after` for a deleted one. */
   replace(before: Vm | undefined, after: Vm | undefined): void {
     this.#projects.replace(before, after);
+    this.claims.replace(before, after);
     if (before?.standbyHosts !== after?.standbyHosts) this.#replaceStandby(before, after);
     if (before?.lookup !== undefined) this.#lookups.delete(before.name);
     if (after !== undefined && awaitsLookup(after)) this.#lookups.add(after.name);

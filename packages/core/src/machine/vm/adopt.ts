@@ -38,7 +38,7 @@ export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { c
     const message = `a VM ${name} exists already: the one on ${host.name} cannot be adopted under the same name. It keeps running unchanged`;
     return no(ERROR_CODES.conflict, message, { name, host: host.name });
   }
-  const draft = draftVm(tx.state, cluster, command, tx);
+  const draft = draftVm(tx.state, cluster, { ...command, isAdopted: true }, tx);
   if (draft.type === 'refused') return draft.verdict;
   // The draft type `there` means that the VM already exists with this spec.
   if (draft.type === 'there') return unchanged();

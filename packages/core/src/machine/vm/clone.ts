@@ -17,6 +17,7 @@ import { poolAbilities } from '../../model/volume/pool.ts';
 import { declarationsOf, unsavedPlaces } from '../../model/volume/vm-data.ts';
 import { createdIndexOf, DEFAULT_POOL, lineOf, type VmVolume } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
+import { CLAIMS_SINCE, collisionAdvice, expectedCollisions } from '../claim/collisions.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
@@ -229,19 +230,22 @@ function draftClone(
     ...draft.vm,
     ...inheritedFields(state, source),
     ...(draft.vm.hardware && { hardware: hardwareOf(source) }),
+    ...(inForce(state, CLAIMS_SINCE) && { copyOf: { name, uid: source.copyOf?.uid ?? source.uid } }),
   };
   const host =
     data.snapshot === undefined && requestedHost === undefined ? undefined : hostFor(state, vm, data, requestedHost);
   if (typeof host === 'string') return refuse(host);
+  const collisions = expectedCollisions(state, vm, source, host?.id);
+  if (collisions.length > 0 && command.power === 'running')
+    return draftClone(state, cluster, { ...command, power: 'stopped' }, at);
   const omissions = [...leftOut, ...data.leftOut, ...uncopiedExtras(state, source)];
   const notes = [
     ...(omissions.length === 0 ? [] : [`left out: ${omissions.join('; ')}`]),
     ...(data.snapshot === undefined
       ? [`${name} has no data on volumes, so no file is copied`]
       : guestNotes(name, spec.source)),
-    ...(spec.source.shares ?? []).map(
-      (share) => `the folder ${share.name} is not copied: ${name} and ${to} write to the same files`,
-    ),
+    ...(spec.source.shares ?? []).map((share) => `the folder ${share.name} is not copied`),
+    ...(collisions.length === 0 ? [] : [`${to} stays stopped, because ${collisionAdvice(to, collisions)}`]),
   ];
   return { vm, source, data, host, notes };
 }
@@ -265,7 +269,11 @@ export function applyVmClone(tx: Transaction, command: Clone, entry: Entry): Ver
   if ('ok' in draft) return draft;
   const { source, data, host, notes } = draft;
   return tx.allOrNothing(() => {
-    const created = applyVmCreate(tx, createCommand(command, draft.vm.spec, data, source), entry);
+    const created = applyVmCreate(
+      tx,
+      createCommand({ ...command, power: draft.vm.power }, draft.vm.spec, data, source),
+      entry,
+    );
     if (!created.ok) return created;
     const vm = tx.put(draft.vm);
     const assigned = host && assign(tx, state.cluster ?? entry.cluster, vm, host, ' as a clone', { maker: 'user' });

@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
 import { since } from '../../model/since.ts';
 import { quiesceSchema } from '../../model/snapshot/snapshot.ts';
+import { sharedClaimsSchema } from '../../model/vm/claim.ts';
 import { INTERFACES_MAX, interfaceSchema, powerSchema, vmSpecSchema, vmStatusSchema } from '../../model/vm/vm.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { snapshotIdSchema } from '../../model/volume/volume.ts';
@@ -48,6 +49,8 @@ export const VM_COMMANDS = [
     power: powerSchema,
     /** Ignored for a start. */
     force,
+    /** With a start: the claims that it may hold together with other guests from now on. */
+    shares: since(9, 'refuse', sharedClaimsSchema.optional()),
     ifModifiedIndex: z.int().optional(),
   }),
   /** Changes the spec of an existing VM. The same spec changes nothing, unless `rebuild` is set. */

@@ -11,6 +11,7 @@ import { hasOwnCode, placesFromDiskCount, placeTypeOf, unsavedPlaces } from '../
 import type { DeclaredVolume } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
+import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 
@@ -64,6 +65,26 @@ function reportedPlaces(vm: Vm): readonly DataPlace[] {
   return (isOutdated ? vm.dataPlaces : undefined) ?? placesFromDiskCount(vm);
 }
 
+/** The places, with each share marked as occupied that is so in `known`. */
+function withFilesOf(known: readonly DataPlace[] | undefined, places: readonly DataPlace[]): DataPlace[] {
+  return places.map((place) => {
+    const hadFiles = place.type === 'share' && known?.some((one) => isSamePlace(one, place) && one.isOccupied === true);
+    return hadFiles ? { ...place, isOccupied: true } : place;
+  });
+}
+
+/** Only a running guest can have emptied a share. A host on which it has not started may just lack the files. */
+function withKnownFiles(state: ClusterState, vm: Vm, reported: readonly DataPlace[]): readonly DataPlace[] {
+  return vm.status.pid === undefined && inForce(state, 9) ? withFilesOf(vm.dataPlaces, reported) : reported;
+}
+
+/** Records the files that a guest has written to its shares just before it leaves its host. */
+export function noteLastFiles(tx: Transaction, vm: Vm): void {
+  if (vm.dataPlaces === undefined || !inForce(tx.state, 9)) return;
+  const dataPlaces = withFilesOf(vm.status.evaluated?.places, vm.dataPlaces);
+  if (!same(dataPlaces, vm.dataPlaces)) tx.put({ ...vm, dataPlaces });
+}
+
 /**
  * Updates the VM's places from its reported status. Those of the previous build stay until the new build has been
  * ready.
@@ -71,7 +92,7 @@ function reportedPlaces(vm: Vm): readonly DataPlace[] {
 export function withReportedPlaces(state: ClusterState, vm: Vm): Vm {
   const { dataPlaces: before, revision } = vm;
   if (before === undefined) return vm;
-  const reported = reportedPlaces(vm);
+  const reported = withKnownFiles(state, vm, reportedPlaces(vm));
   const isSettled = (revision?.state ?? 'ready') === 'ready' && !reported.some(({ type }) => type === 'unknown');
   const earlier = isSettled ? [] : before.filter((old) => !reported.some((one) => isSamePlace(one, old)));
   const all = [...reported, ...earlier];

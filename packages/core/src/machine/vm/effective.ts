@@ -5,6 +5,7 @@ import type { Host } from '../../model/host/host.ts';
 import { TROUBLE_TEXT } from '../../model/host/host-trouble-text.ts';
 import type { RestartCause } from '../../model/host/restarting.ts';
 import { NO_ROOM } from '../../model/placement/reservation.ts';
+import { COLLIDES } from '../../model/vm/claims.ts';
 import { isFenced, type Vm, type VmPhase, type VmStatus } from '../../model/vm/vm.ts';
 import { VOLUMES_DIFFER, volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 
@@ -59,6 +60,7 @@ function correctedStatus(vm: Vm): VmStatus {
   const differs = volumesDifferProblem(vm);
   if (differs !== undefined) return { ...status, reason: VOLUMES_DIFFER, message: differs.slice(0, 1024) };
   if (overQuota !== undefined) return { ...status, reason: 'QuotaExceeded', message: overQuota };
+  if (vm.collision !== undefined) return { ...status, reason: COLLIDES, message: vm.collision.message };
   // The VM has released its vCPUs and memory, and waits to get them back. That is the phase `pending`, which hosts
   // cannot report.
   if (status.reason === NO_ROOM && vm.room === 'released') return { ...status, phase: 'pending' };

@@ -19,6 +19,7 @@ import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { unsavedPlaces } from '../../model/volume/vm-data.ts';
 import { aboutVm } from '../about.ts';
 import { activeJobs } from '../backup/queue.ts';
+import { unmanagedNameProblem } from '../claim/collisions.ts';
 import { snapshotsOf } from '../snapshot/find.ts';
 import { renameCycle, renamedSuccessors, setsAfter } from '../start-order/changes.ts';
 import { same } from '../state/difference.ts';
@@ -73,6 +74,8 @@ function busyProblem(state: ClusterState, vm: Vm, to: string): string | undefine
   if (host?.reachable === false) return `its host ${host.name} is unreachable. Bring it back first`;
   if (vm.foundVolumes !== undefined) return volumesDifferProblem(vm);
   if (host?.facts?.others?.vms.includes(to)) return `${host.name} has a foreign microVM ${to}. Choose another name`;
+  const runsAlready = unmanagedNameProblem(state, to);
+  if (runsAlready !== undefined) return runsAlready;
   const preempts = [...state.indexes.moving].some((other) => preemptedBy(state.vm(other) ?? {}) === name);
   if (vm.moving !== undefined || isArriving(vm) || preempts)
     return 'it is on its way to a host. Try again when it has arrived';

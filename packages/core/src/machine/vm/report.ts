@@ -14,6 +14,7 @@ import { killedText, STOPPED_HARD } from '../../model/vm/killed-text.ts';
 import type { Vm, VmPhase, VmStatus } from '../../model/vm/vm.ts';
 import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { aboutVm } from '../about.ts';
+import { keepReleasedClaims } from '../claim/released.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { finishMove } from '../move/move.ts';
@@ -30,7 +31,7 @@ import { forgetDetached, updateMountPoints } from '../volume/renamed.ts';
 import { withoutOldDiskCount } from '../volume/volumes.ts';
 import { withoutColdBuild } from './cold-build.ts';
 import type { VmCommand, VmReport } from './commands.ts';
-import { warnDroppedPlaces, withReportedPlaces } from './data-places.ts';
+import { noteLastFiles, warnDroppedPlaces, withReportedPlaces } from './data-places.ts';
 import { withoutFormerGrace } from './grace.ts';
 import { keepsReason, settleIgnoredStop } from './ignored-stop.ts';
 import { canRollBack, growthShortageText, storeOutgrown } from './outgrown.ts';
@@ -214,7 +215,11 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
 function updateDataPlaces(tx: Transaction, name: string): void {
   const reported = tx.state.vm(name);
   // A VM that leaves does not start its new build here.
-  if (reported?.dataPlaces === undefined || reported.deleting || isLeaving(reported)) return;
+  if (reported?.dataPlaces === undefined || reported.deleting) return;
+  if (isLeaving(reported)) {
+    noteLastFiles(tx, reported);
+    return;
+  }
   const vm = updateMountPoints(tx, forgetDetached(tx, reported));
   const next = withReportedPlaces(tx.state, vm);
   if (same(next.dataPlaces, vm.dataPlaces) && same(next.home, vm.home)) return;
@@ -278,6 +283,7 @@ export function applyVmRemoved(tx: Transaction, command: VmCommand<'vmRemoved'>,
   const where = tx.state.host(hostId)?.name ?? `host ${hostId}`;
   if (vm.releasing === true) {
     // Its disks stay on the host and no longer belong to n3x.
+    keepReleasedClaims(tx, vm);
     deleteVm(tx, vm);
     tx.event(aboutVm(name), 'Released', `handed back on ${where} as it was`);
   } else {

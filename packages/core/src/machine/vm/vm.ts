@@ -6,6 +6,7 @@ import { specImages } from '../../model/image/image-uses.ts';
 import { emulationProblem } from '../../model/placement/emulation.ts';
 import { isAtRest, keepsRoom } from '../../model/placement/reservation.ts';
 import { bootProblem } from '../../model/vm/boot-rules.ts';
+import { SHARED_CLAIMS_MAX } from '../../model/vm/claim.ts';
 import { hidePrivateValues } from '../../model/vm/fields/private-values.ts';
 import { NEWEST_HARDWARE } from '../../model/vm/hardware-revision.ts';
 import { machineIdOf } from '../../model/vm/machine-id.ts';
@@ -14,6 +15,7 @@ import { isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts'
 import { projectOf } from '../../model/vm/vm-name.ts';
 import type { DeclaredVolume, StoredVolume } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
+import { collisionRefusal, unmanagedNameProblem } from '../claim/collisions.ts';
 import { deviceRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
@@ -146,6 +148,8 @@ interface Origin {
   readonly isRestored?: true;
   /** It is a copy of another VM. The VMs that it should start after may be gone. */
   readonly isClone?: true;
+  /** It is a microVM that a host has already. */
+  readonly isAdopted?: true;
   /** It becomes a member of this set. */
   readonly set?: string;
   /** The volumes that the Nix code of its backup or its original declares. */
@@ -174,6 +178,8 @@ export function draftVm(
     const message = `there is a set ${name}, and VMs share their names with sets: choose another name`;
     return { type: 'refused', verdict: no(ERROR_CODES.conflict, message, { name }) };
   }
+  const runsAlready = command.isAdopted ? undefined : unmanagedNameProblem(state, name);
+  if (runsAlready !== undefined) return { type: 'refused', verdict: no(ERROR_CODES.conflict, runsAlready, { name }) };
   const project = projectOf(name);
   if (findProject(state, project) === undefined) return { type: 'refused', verdict: unknownProject(project) };
   const images = specImages(spec).filter(({ volume }) => volume === undefined || !command.isRestored);
@@ -265,13 +271,23 @@ function findTarget(
   return refusal === undefined ? { vm } : { refusal };
 }
 
+/** The VM with these claims added to those that it may share. */
+function withSharedClaims(vm: Vm, added: readonly string[] | undefined): Vm {
+  if (added === undefined) return vm;
+  return { ...vm, sharedClaims: [...new Set([...(vm.sharedClaims ?? []), ...added])].slice(-SHARED_CLAIMS_MAX) };
+}
+
 /** Applies `vmSetPower`: starts or stops a VM. With `force`, a stop kills it. */
 export function applyVmSetPower(tx: Transaction, command: VmCommand<'vmSetPower'>): Verdict {
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
   // A VM that is stopped or halted must first pass the checks for a start.
-  if (command.power === 'running') return (isAtRest(vm) && startRefusal(tx.state, vm)) || setPower(tx, vm, 'running');
+  if (command.power === 'running') {
+    const next = withSharedClaims(vm, command.shares);
+    const refusal = isAtRest(vm) && (collisionRefusal(tx.state, next) ?? startRefusal(tx.state, vm));
+    return refusal || setPower(tx, next, 'running');
+  }
   // `releasing`: n3x is handing the VM back to its host as it is.
   const mayKill = vm.assignment !== null && vm.releasing !== true;
   return command.force === true && mayKill ? forceStop(tx, vm) : setPower(tx, vm, 'stopped');
@@ -296,6 +312,12 @@ export function withKeptReservation(state: ClusterState, vm: Vm): Vm {
 /** Starts a VM, or stops it until a user starts it again. */
 export function setPower(tx: Transaction, vm: Vm, power: Vm['power']): Verdict {
   if (vm.deleting) return beingDeleted(vm);
+  if (vm.collision !== undefined) {
+    const { collision: _, ...rest } = vm;
+    if (power !== vm.power) return setPower(tx, rest, power);
+    tx.put(rest);
+    return done();
+  }
   // A halted VM, which its host has stopped retrying, still has the power state `running`. Starting it again is a
   // change. So is a stop of a guest that has ignored the last one.
   if (vm.power === power && !isHalted(vm) && !(power === 'stopped' && isStopIgnored(tx.state, vm))) return unchanged();

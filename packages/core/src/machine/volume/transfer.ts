@@ -9,7 +9,7 @@ import { isArriving } from '../../model/move/live.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import type { DataPlace } from '../../model/volume/data-place.ts';
-import { dataPlaceText, placeAdvice, volumeObstacle } from '../../model/volume/data-place-text.ts';
+import { dataPlaceText, placeAdvice, unnamedSharesText, volumeObstacle } from '../../model/volume/data-place-text.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { bindingPlaces, declaredVolumes, isHostBound, placesOf } from '../../model/volume/vm-data.ts';
 import type { VmVolume, VolumeTransfer } from '../../model/volume/volume.ts';
@@ -42,8 +42,8 @@ function hostOrProblem(state: ClusterState, vm: Vm): Host | string {
 }
 
 /**
- * Returns the places that `volume adopt` converts into volumes: the named ones, or else all that can be converted.
- * Returns a string with the reason if the request must be refused.
+ * Returns the places that `volume adopt` converts into volumes: the named ones, or else all images that can be
+ * converted. A share must be named, because the host loses sight of its files. Returns a string with the reason if the request must be refused.
  */
 export function placesToAdopt(vm: Vm, named?: readonly string[]): DataPlace[] | string {
   if (vm.spec.disposable === true) return `it is disposable: first run \`n3xctl vm update ${vm.name} --no-disposable\``;
@@ -56,13 +56,15 @@ export function placesToAdopt(vm: Vm, named?: readonly string[]): DataPlace[] | 
   const missing = named?.find((name) => !all.some((place) => matchesName(place, name)));
   if (missing !== undefined) return `it has no image or share ${missing}: \`n3xctl vm show ${vm.name}\` lists them`;
   const requested = bindingPlaces(vm).filter((place) => named?.some((name) => matchesName(place, name)) ?? true);
-  const convertible = requested.filter((place) => volumeObstacle(place, all) === undefined);
-  const blocked = requested.find((place) => !convertible.includes(place));
+  const possible = requested.filter((place) => volumeObstacle(place, all) === undefined);
+  const convertible = named === undefined ? possible.filter(({ type }) => type !== 'share') : possible;
+  if (convertible.length === 0 && possible.length > 0) return unnamedSharesText(vm, possible);
+  const blocked = requested.find((place) => !possible.includes(place));
   // A request without names skips the places that cannot be converted, unless the VM would then have no declared
   // volume.
   const maySkipBlocked = named === undefined && convertible.length + declaredVolumes(vm).length > 0;
   if (blocked === undefined || maySkipBlocked) return convertible;
-  return `${dataPlaceText(blocked)} ${volumeObstacle(blocked, all)}. Change that in its configuration, or, ${placeAdvice(vm, blocked)}`;
+  return `${dataPlaceText(blocked)} ${volumeObstacle(blocked, all)}. To change that, ${placeAdvice(vm, blocked)}`;
 }
 
 /** Starts a transfer of `volumes`, by recording it on the VM for its host to carry out. */

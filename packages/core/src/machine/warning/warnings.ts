@@ -16,6 +16,7 @@ import { hostShapeText } from '../../model/host/shaping-text.ts';
 import { shortageText } from '../../model/host/space.ts';
 import type { Image } from '../../model/image/image.ts';
 import { blockedText } from '../../model/network/bridge-text.ts';
+import { COLLIDES } from '../../model/vm/claims.ts';
 import { failedUnitsNow } from '../../model/vm/failed-units.ts';
 import { foreignRunnerText } from '../../model/vm/foreign-runner-text.ts';
 import { KEYS_PENDING } from '../../model/vm/guest-keys.ts';
@@ -31,6 +32,7 @@ import { NAMED_MAX, WARNING_CODES, type Warning, type WarningCode } from '../../
 import { hasLabels } from '../backup/due.ts';
 import { backupGapProblem } from '../backup/gaps.ts';
 import { agentsWithKey } from '../backup/keys.ts';
+import { collisionProblem } from '../claim/collisions.ts';
 import { isExpectedBack } from '../host/agents.ts';
 import { divergenceAdvice } from '../host/divergence.ts';
 import { imageTroubleText } from '../image/uses.ts';
@@ -411,6 +413,8 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   if (full !== undefined) found.push(warning(vm, 'share', 'ShareFull', full));
   const unprotected = unprotectedProblem(vm);
   if (unprotected !== undefined) found.push(warning(vm, 'data', 'DataUnprotected', unprotected));
+  const collision = collisionProblem(state, vm);
+  if (collision !== undefined) found.push(warning(vm, 'claims', COLLIDES, collision));
   const degraded = degradedMirror(state, vm);
   if (degraded !== undefined) found.push(warning(vm, 'mirror', 'MirrorDegraded', degraded));
   return found;

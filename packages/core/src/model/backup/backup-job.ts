@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import { annotationsSchema, nameSchema } from '../names.ts';
+import { annotationsSchema, attributeSchema, nameSchema } from '../names.ts';
 import { since } from '../since.ts';
 import { consistencySchema } from '../snapshot/snapshot.ts';
 import { bootIdentitySchema } from '../vm/boot.ts';
@@ -39,6 +39,8 @@ const savedFields = {
   name: vmNameSchema,
   uid: z.string().max(64),
   spec: vmSpecSchema,
+  /** For a guest in a host's `microvm.vms`: the attribute that names both. */
+  guestAttribute: since(9, 'omit', attributeSchema.optional()),
   /** What the flake references of its build resolved to. */
   pins: z.array(pinSchema).max(32),
   /** Its data has the formats of this release of NixOS. */
@@ -87,6 +89,7 @@ export type SavedVm = Pick<
   | 'name'
   | 'uid'
   | 'spec'
+  | 'guestAttribute'
   | 'volumes'
   | 'declared'
   | 'stateVersion'

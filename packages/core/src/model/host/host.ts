@@ -16,6 +16,7 @@ import { trunkSchema } from '../network/trunk.ts';
 import { vcpuFactor } from '../placement/vcpu-factor.ts';
 import { sealKeysSchema } from '../secret/secret.ts';
 import { since } from '../since.ts';
+import { releasedGuestSchema, unmanagedGuestsSchema } from '../vm/claim.ts';
 import { POOLS_MAX, poolFactsSchema, poolSettingsSchema } from '../volume/pool.ts';
 import { diskTroubleSchema, TROUBLED_DISKS_MAX } from './disk-trouble.ts';
 import { drainSchema } from './drain.ts';
@@ -77,6 +78,8 @@ export const hostFactsSchema = z.strictObject({
     'omit',
     z.strictObject({ vms: z.array(z.string().max(64)).max(64), volumes: z.int().min(0) }).optional(),
   ),
+  /** The running microVMs that n3x does not manage. Absent if there are none. */
+  unmanaged: since(9, 'omit', unmanagedGuestsSchema.optional()),
   /**
    * What the host has on its disks, but the cluster's state lacks since a recovery: microVMs by name, volumes as
    * `POOL/UID`.
@@ -222,6 +225,8 @@ export const hostSchema = z.strictObject({
   shutdownIndex: z.int().min(1).optional(),
   /** Set once all its guests have ended in that shutdown. No fenced VM starts there while it is set. */
   guestsOff: z.literal(true).optional(),
+  /** The guests with claims that n3x has handed back on it, while they are in `facts.unmanaged`. */
+  released: z.array(releasedGuestSchema).optional(),
   /** Set while its state is known to differ from the state of others. */
   divergence: divergenceSchema.optional(),
   /** Set while a command of its workers or controllers keeps being refused. */

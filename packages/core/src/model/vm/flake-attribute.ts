@@ -43,3 +43,9 @@ export function withNamedGuest({ spec, status }: Pick<Vm, 'spec' | 'status'>): V
     ? { ...spec, source: { ...source, attribute } }
     : spec;
 }
+
+/** The attribute of {@link withNamedGuest}, as a field of a backup. Empty if it is that of the spec. */
+export function guestAttributeField(vm: Pick<Vm, 'spec' | 'status'>): { guestAttribute?: string } {
+  const { source } = withNamedGuest(vm);
+  return source.kind === 'flake' && source !== vm.spec.source ? { guestAttribute: source.attribute } : {};
+}

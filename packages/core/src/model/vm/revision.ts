@@ -5,6 +5,7 @@ import { attributeSchema } from '../names.ts';
 import { since } from '../since.ts';
 import { dataPlacesSchema } from '../volume/data-place.ts';
 import { agentIdSchema, knownBuildSchema } from './built.ts';
+import { guestMacsSchema } from './claim.ts';
 import { FAILED_UNITS_MAX, UNIT_NAME } from './console-signs.ts';
 
 /** How many past revisions are kept of one VM, and of one set. */
@@ -46,6 +47,8 @@ export const evaluatedSchema = z.strictObject({
   places: since(8, 'omit', dataPlacesSchema.optional()),
   /** Its taps, in the order of its interfaces. Absent when there are none, or when this was not evaluated. */
   taps: since(3, 'omit', z.array(evaluatedTapSchema).max(TAPS_MAX).optional()),
+  /** The MACs in the runner of a user's own Nix code. Absent when there are none. */
+  macs: since(9, 'omit', guestMacsSchema.optional()),
   /** Absent when it would be empty. */
   guest: since(8, 'omit', evaluatedGuestSchema.optional()),
 });

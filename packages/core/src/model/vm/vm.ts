@@ -31,6 +31,7 @@ import { maxLossSecondsSchema, replicationSchema } from '../volume/protection.ts
 import { snapshotIdSchema, vmVolumeSchema, volumeTransferSchema, volumeUidSchema } from '../volume/volume.ts';
 import { bootIdentitySchema } from './boot.ts';
 import { agentIdSchema, knownBuildSchema, lookupSchema, PINS_MAX, pinSchema, stateVersionSchema } from './built.ts';
+import { claimSchema, copyOfSchema, sharedClaimsSchema } from './claim.ts';
 import { DEFAULT_READINESS, haltSchema, healthSchema, type Probe, probeSchema, restartSchema } from './health.ts';
 import { killedSchema } from './killed.ts';
 import { evaluatedSchema, failedUnitsSchema, pastRevisionFields, REVISIONS_MAX, revisionSchema } from './revision.ts';
@@ -412,6 +413,18 @@ export const vmSchema = z.strictObject({
       needsOwnKeys: z.literal(true).optional(),
     })
     .optional(),
+  /** The VM that it was restored, imported or cloned from. Absent before command format 9. */
+  copyOf: copyOfSchema.optional(),
+  /** Set for the test of a backup. Its build has no links that lead anywhere, and writes only to its own directory. */
+  isolated: z.literal(true).optional(),
+  /** The MACs, addresses and places that its guest may use; see `machine/claim/settle.ts`. Absent when it holds none. */
+  claims: z.array(claimSchema).optional(),
+  /** Set while it should run, and another guest has a claim that it needs. */
+  awaitsClaims: z.literal(true).optional(),
+  /** The claims that it may hold together with other guests, because a user has said so. */
+  sharedClaims: sharedClaimsSchema.optional(),
+  /** Why a collision has stopped it. Set until a user starts or stops it. */
+  collision: z.strictObject({ message: z.string().max(512) }).optional(),
   /** Its previous name, and the generation of the rename. Older builds have the old name. */
   renamed: z.strictObject({ from: vmNameSchema, generation: z.int().min(1) }).optional(),
   /** The host that may hold unmanaged data of this VM, outside its volumes. */

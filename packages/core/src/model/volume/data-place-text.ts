@@ -5,7 +5,7 @@
 
 import { firstFew } from '../../base/first-few.ts';
 import { pastedWord } from '../../base/shell-word.ts';
-import { type DataPlace, innerPathSchema, isBelow, isInVmDirectory } from './data-place.ts';
+import { type DataPlace, innerPathSchema, isBelow, isInVmDirectory, isOnDisk } from './data-place.ts';
 import { bindingPlaces, placesOf, unsavedPlaces, type VmData } from './vm-data.ts';
 
 /** Maximum number of places that a message names. */
@@ -54,9 +54,20 @@ export function placeAdvice(vm: VmData & Named, place: DataPlace): string {
   const update = `n3xctl vm update ${vm.memberOf?.set ?? vm.name}`;
   if (place.type === 'unknown' && vm.status.evaluated === undefined) return 'its first build shows which it has';
   if (place.type === 'unknown') return `\`${update} --rebuild\` finds out which it has`;
-  if (volumeObstacle(place, placesOf(vm)) === undefined) return `run \`n3xctl volume adopt ${vm.name}\``;
+  if (volumeObstacle(place, placesOf(vm)) === undefined)
+    return `run \`n3xctl volume adopt ${vm.name}${place.type === 'share' ? ` ${pastedWord(place.path)}` : ''}\``;
   const paths = [...(vm.spec.sharedStorage ?? []), place.path].map((path) => `--shared-storage ${pastedWord(path)}`);
-  return `if the other hosts have the same data, run \`${update} ${paths.join(' ')}\``;
+  const sharing = `\`${update} ${paths.join(' ')}\``;
+  const canMoveIn = isOnDisk(place) && !isInVmDirectory(place) && !isBelow(place.path, '/dev');
+  return canMoveIn && place.isRemote !== true
+    ? `move it into the VM's directory. Only if all hosts mount that path from one server, run ${sharing}`
+    : `change it in the configuration, or, if the other hosts have the same data, run ${sharing}`;
+}
+
+/** Says why `volume adopt` leaves these shares as they are, and how to take them. */
+export function unnamedSharesText({ name }: Named, shares: readonly DataPlace[]): string {
+  const paths = shares.map(({ path }) => pastedWord(path)).join(' ');
+  return `a share is taken only by its name, because the host then sees its files only while the guest runs. If the host does not use ${dataPlacesText(shares)}, run \`n3xctl volume adopt ${name} ${paths}\``;
 }
 
 interface Named {

@@ -2,7 +2,9 @@
  * A "place" is a location where a guest's own Nix code keeps data: an image in `microvm.volumes`, a share in
  * `microvm.shares`, or a device of the host.
  */
+
 import { z } from 'zod';
+import { since } from '../since.ts';
 
 /** Maximum number of places of one build. A build with more has unknown places. */
 export const PLACES_MAX = 32;
@@ -41,8 +43,10 @@ export const dataPlaceSchema = z.strictObject({
    * `scratch`: that script deletes it, and it holds the store's overlay. `mounts`: its host cannot mount volumes.
    */
   obstacle: z.enum(['format', 'script', 'scratch', 'mounts']).optional(),
-  /** Set if the host had something at this path when it installed the build. */
+  /** Set if the host had something at this path when it installed the build. For a writable share: if it has files. */
   isOccupied: z.literal(true).optional(),
+  /** Set if the path is on a network file system, so that other hosts may have the same data there. */
+  isRemote: since(9, 'omit', z.literal(true).optional()),
 });
 export type DataPlace = z.infer<typeof dataPlaceSchema>;
 

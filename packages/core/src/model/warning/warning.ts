@@ -55,6 +55,7 @@ export const WARNING_CODES = {
   ForeignRunner: 'warning',
   ShareFull: 'warning',
   DataUnprotected: 'warning',
+  Collides: 'warning',
   KeysPending: 'warning',
   StopIgnored: 'warning',
   ClockNotSet: 'warning',

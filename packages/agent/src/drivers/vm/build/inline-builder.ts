@@ -7,6 +7,7 @@ import { readPlaces } from '@n3x/core/guest/data-places';
 import { fillTemplate, type Template } from '@n3x/core/guest/fill-template';
 import { type FlakeInput, inlineOf, type WrittenFlake, writeFlake } from '@n3x/core/guest/flake-writer';
 import { bootableMemoryMib } from '@n3x/core/guest/hardware';
+import { isolatedGuest } from '@n3x/core/guest/isolation';
 import { TEMPLATE_OUTPUT, writeTemplate } from '@n3x/core/guest/template';
 import type { NixSystem } from '@n3x/core/model/names';
 import type { Built } from '@n3x/core/model/vm/built';
@@ -16,6 +17,7 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { Slots } from '../../../base/slots.ts';
 import { BUILD_LOG, BuildLog } from '../../../nix/build-log.ts';
 import { storedSource } from '../../../nix/flake-lock.ts';
+import { addressFacts } from '../../../nix/found-guest.ts';
 import { type ExactSources, exactSources, type SourcesContext } from '../../../nix/guest-sources.ts';
 import type { BuildTarget, Nix } from '../../../nix/nix-build.ts';
 import { readBuilt } from '../../microvm/built-file.ts';
@@ -68,6 +70,12 @@ export class InlineBuilder {
     const target = await this.#writeFlakeFiles(vm.name, DEFINITION_FOLDER, flake);
     await layout.writeFile(vm.name, 'flake', `${target.ref}\n`);
 
+    // Only a module can give the test of a backup something of its original.
+    if (vm.isolated === true && inlineOf(vm).modules.length > 0) {
+      const isolated = { ...target, isGenerated: true, variant: isolatedGuest(vm) };
+      const { storePath, resources } = await buildSlot(() => nix.build(isolated, signal), signal);
+      return { built: { runner: storePath, pins: exact.pins }, resources };
+    }
     const filled = await this.#fromTemplate(vm, input, exact, signal);
     const output = `${target.ref}#nixosConfigurations."${vm.name}".config.microvm.declaredRunner`;
     const runner =
@@ -87,7 +95,8 @@ export class InlineBuilder {
     if (notes === undefined) return { built, resources: await buildSlot(() => nix.resources(target, signal), signal) };
     // If the runner has the memory that n3x asked for, report the spec's value. Otherwise a module has changed it.
     const memoryMib = notes.mem === bootableMemoryMib(vm.spec) ? vm.spec.memoryMib : notes.mem;
-    return { built, resources: { vcpu: notes.vcpu, memoryMib, disks: notes.disks, places: readPlaces(notes.places) } };
+    const { vcpu, disks, places, addresses = [] } = notes;
+    return { built, resources: { vcpu, memoryMib, disks, places: readPlaces(places), ...addressFacts(addresses) } };
   }
 
   /**

@@ -7,6 +7,7 @@
  * it.
  */
 
+import { isolatedGuest } from '@n3x/core/guest/isolation';
 import { isLocalFlake } from '@n3x/core/model/names';
 import type { Built, Pin } from '@n3x/core/model/vm/built';
 import type { Evaluated } from '@n3x/core/model/vm/revision';
@@ -150,7 +151,12 @@ export class VmBuilder {
     await layout.writeFile(vm.name, 'flake', `${ref}\n`);
     const directory = layout.directory(vm.name);
     const target = { ref, attribute, vm: vm.name, directory, refresh: vm.rebuilds > 0, pin: pin ?? 'find' } as const;
-    const { storePath, resources, pin: found } = await buildSlot(() => nix.build(target, signal), signal);
+    const variant = vm.isolated && { variant: isolatedGuest(vm) };
+    const {
+      storePath,
+      resources,
+      pin: found,
+    } = await buildSlot(() => nix.build({ ...target, ...variant }, signal), signal);
     const path = found === undefined ? undefined : storedSource(found);
     // Keep the source in the store, because other hosts may ask for it.
     if (path !== undefined) await layout.setLink(vm.name, 'source', path);

@@ -77,7 +77,7 @@ const FLAKE_ROWS: Rows<Extract<VmSpec['source'], { kind: 'flake' }>> = {
   kind: BUILT,
   ref: { ...OF_SYSTEM, privileged: checkOwnFlake },
   attribute: OF_SYSTEM,
-  networks: { ...BUILT, keepsAccess: lostNetwork, privileged: checkNetworks },
+  networks: { ...BUILT, keepsAccess: lostNetwork, test: () => undefined, privileged: checkNetworks },
 };
 
 const INLINE_ROWS: Rows<InlineSource, Exclude<keyof InlineSource, 'boot'>> = {

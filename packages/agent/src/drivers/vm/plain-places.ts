@@ -1,0 +1,101 @@
+/**
+ * Watches the writable places of guests that are no volumes: whether a place is on a network file system, and whether a
+ * share has files. It looks for files in the background, because a dead file server must not hold up the check of all VMs.
+ */
+import { type DataPlace, isBelow, isInVmDirectory, isOnDisk } from '@n3x/core/model/volume/data-place';
+import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
+import { listMounts, type Mount } from '../../base/mounts.ts';
+import type { Layout } from '../microvm/layout.ts';
+import { hostPath, isVacant } from '../microvm/place-state.ts';
+
+/** Types of file systems that several hosts can mount at once. */
+const REMOTE = /^(?:nfs4?|cifs|smb3|ceph|gfs2|ocfs2|lustre|fuse\.(?:glusterfs|sshfs|ceph-fuse|juicefs|rclone))$/;
+
+/** Whether an absolute path is on a network file system. */
+export function isOnRemoteMount(path: string, mounts: readonly Pick<Mount, 'point' | 'type'>[]): boolean {
+  const enclosing = mounts.filter(({ point }) => isBelow(path, point));
+  // Of two mounts at one point, the later one counts, as with an automount.
+  return REMOTE.test(enclosing.sort((a, b) => a.point.length - b.point.length).at(-1)?.type ?? '');
+}
+
+interface WatchedShare {
+  /** Absent until the first look has ended. */
+  hasFiles?: boolean;
+  isLooking: boolean;
+  isUsed: boolean;
+}
+
+export class PlainPlaces {
+  readonly #layout: Layout;
+  readonly #onChange: () => void;
+  readonly #onError: (error: unknown) => void;
+  /** By the name of the VM and the path. */
+  readonly #shares = new Map<string, WatchedShare>();
+  /** Read at most once in a check. */
+  #mounts: readonly Mount[] | undefined;
+
+  constructor(layout: Layout, onChange: () => void, onError: (error: unknown) => void) {
+    this.#layout = layout;
+    this.#onChange = onChange;
+    this.#onError = onError;
+  }
+
+  /** Returns the VM with what is known about its places, and begins the next look for files. */
+  async describe(found: ObservedVm, vm: DriverVm | undefined): Promise<ObservedVm> {
+    const { evaluated } = found;
+    if (evaluated?.places === undefined) return found;
+    const places: DataPlace[] = [];
+    for (const place of evaluated.places) {
+      const isWritten = isOnDisk(place) && place.readOnly !== true;
+      if (isWritten && !isInVmDirectory(place)) places.push(await this.#outside(found.name, place, vm));
+      else places.push(isWritten && this.#isFilledOnSharedStorage(place, vm) ? { ...place, isOccupied: true } : place);
+    }
+    return { ...found, evaluated: { ...evaluated, places } };
+  }
+
+  async #outside(name: string, place: DataPlace, vm: DriverVm | undefined): Promise<DataPlace> {
+    this.#mounts ??= await listMounts();
+    const isRemote = isOnRemoteMount(place.path, this.#mounts);
+    const hasFiles = place.type === 'share' && this.#hasFiles(name, place.path, vm);
+    return { ...place, ...(hasFiles && { isOccupied: true }), ...(isRemote && { isRemote }) };
+  }
+
+  /** A share in the VM's directory matters only if the user says that other hosts have it too. */
+  #isFilledOnSharedStorage({ type, path }: DataPlace, vm: DriverVm | undefined): boolean {
+    if (type !== 'share' || vm?.spec.sharedStorage === undefined) return false;
+    return !vm.volumes?.some(({ declared }) => declared?.path === path) && this.#hasFiles(vm.name, path, vm);
+  }
+
+  /** What the last look has found. Until the first has ended, the cluster's knowledge stands. */
+  #hasFiles(name: string, path: string, vm: DriverVm | undefined): boolean {
+    const key = `${name} ${path}`;
+    const share = this.#shares.get(key) ?? { isLooking: false, isUsed: true };
+    this.#shares.set(key, share);
+    share.isUsed = true;
+    if (!share.isLooking) void this.#look(name, path, share);
+    return share.hasFiles ?? vm?.filledPaths?.includes(path) === true;
+  }
+
+  async #look(name: string, path: string, share: WatchedShare): Promise<void> {
+    const before = share.hasFiles;
+    share.isLooking = true;
+    try {
+      share.hasFiles = !(await isVacant(await hostPath(this.#layout, name, path)));
+    } catch (error) {
+      // Reported once. A share that cannot be read may have files.
+      if (before === undefined) this.#onError(error);
+      share.hasFiles ??= true;
+    }
+    share.isLooking = false;
+    if (share.hasFiles !== before) this.#onChange();
+  }
+
+  /** Call this after each check. It forgets the shares that no VM has had in it. */
+  endCheck(): void {
+    this.#mounts = undefined;
+    for (const [key, share] of this.#shares) {
+      if (!share.isUsed && !share.isLooking) this.#shares.delete(key);
+      share.isUsed = false;
+    }
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * Derives the guest for the test of a backup from a user's own configuration. It keeps its MACs, disks and mount points,
+ * so its system stays the same. But its links lead nowhere, and it writes only to its own directory.
+ */
+import type { DriverVm } from '../ports/driver.ts';
+import { nixString } from './nix-text.ts';
+
+/** Size in MiB of the empty image that replaces one without a size. */
+const EMPTY_IMAGE_MIB = 1024;
+
+/**
+ * A Nix function from an evaluated guest, as `nixosSystem` returns it, to the isolated one.
+ *
+ * - Each interface becomes a tap with a name of n3x, which no rule of the host matches. It stays down. cloud-hypervisor
+ *   cannot use a tap that is down, so there it is up, but the host neither answers nor forwards.
+ * - Each writable path outside the directory becomes an empty one in it. If it ends with the path of a restored volume,
+ *   the configuration has spelled the original's directory in full, and it becomes that path.
+ * - Forwarded ports, devices and the vsock id belong to the original.
+ */
+export function isolatedGuest({ allocation: { cid }, volumes = [] }: Pick<DriverVm, 'allocation' | 'volumes'>): string {
+  const restored = volumes.flatMap(({ declared }) => (declared === undefined ? [] : nixString(declared.path)));
+  return `guest: guest.extendModules {
+      modules = [
+        ({ config, lib, pkgs, ... }:
+          let
+            inherit (builtins) elemAt filter genList length substring stringLength;
+            own = guest.config.microvm;
+            force = lib.mkOverride 0;
+            indexed = change: list: genList (at: change (toString at) (elemAt list at)) (length list);
+            isOutside = path: !lib.hasPrefix "/nix/store/" "\${toString path}/" && builtins.match "/.*|(.*/)?[.][.](/.*)?" (toString path) != null;
+            endsWith = end: text: stringLength text > stringLength end && substring (stringLength text - stringLength end) (stringLength end) text == end;
+            inside = fallback: path: builtins.head (filter (one: endsWith "/\${one}" path) [ ${restored.join(' ')} ] ++ [ fallback ]);
+            isWritten = path: one: !(one.readOnly or false) && isOutside path;
+            image = at: one: inside "outside-\${at}.img" one.image;
+            source = at: one: inside "outside-\${at}" one.source;
+            moved = builtins.concatLists (
+              indexed (at: one: lib.optional (isWritten one.image one) { from = one.image; to = image at one; }) own.volumes
+              ++ indexed (at: one: lib.optional (isWritten one.source one) { from = one.source; to = source at one; }) own.shares
+            );
+            socket = path: if path != null && isOutside path then baseNameOf path else path;
+            taps = indexed (at: one: { type = "tap"; id = "n3-t${cid}-\${at}"; inherit (one) mac; }) own.interfaces;
+            ip = if pkgs ? iproute2 then "\${pkgs.iproute2}/bin/ip" else "ip";
+            queues = lib.optionalString (config.microvm.declaredRunner.passthru.tapMultiQueue or false) " multi_queue";
+            deaf = id: ''
+              [ ! -e /proc/sys/net/ipv6/conf/\${id} ] || echo 1 >/proc/sys/net/ipv6/conf/\${id}/disable_ipv6
+              echo 0 >/proc/sys/net/ipv4/conf/\${id}/forwarding
+              echo 1 >/proc/sys/net/ipv4/conf/\${id}/rp_filter
+              \${ip} link set \${id} arp off up
+            '';
+            tapUp = { id, ... }: ''
+              \${ip} link delete \${id} 2>/dev/null || true
+              \${ip} tuntap add name \${id} mode tap user microvm vnet_hdr\${queues}
+            '' + lib.optionalString (own.hypervisor == "cloud-hypervisor") (deaf id);
+            scripts = {
+              tap-up = "set -eu\\n" + lib.concatMapStrings tapUp taps;
+              tap-down = lib.concatMapStrings ({ id, ... }: "\${ip} link delete \${id} 2>/dev/null || true\\n") taps;
+            };
+            hostScripts = filter (name: own.binScripts ? \${name}) [ "tap-up" "tap-down" "macvtap-up" "macvtap-down" "pci-setup" ];
+          in
+          {
+            microvm = {
+              interfaces = force taps;
+              binScripts = lib.genAttrs hostScripts (_: lib.mkOverride 1 "#!/bin/sh\\n") // lib.optionalAttrs (taps != [ ]) (lib.mapAttrs (_: force) scripts);
+              forwardPorts = force [ ];
+              devices = force [ ];
+              vsock.cid = force (if own.vsock.cid == null then null else ${cid});
+              registerWithMachined = force false;
+              socket = force (socket own.socket);
+              preStart = force (builtins.replaceStrings (map (one: one.from) moved) (map (one: one.to) moved) own.preStart);
+              volumes = force (indexed (at: one:
+                if !isWritten one.image one then one
+                else one // { image = image at one; autoCreate = true; size = if one.autoCreate then one.size else ${EMPTY_IMAGE_MIB}; }
+                  // lib.optionalAttrs (one ? imageType) { imageType = "raw"; }
+              ) own.volumes);
+              shares = force (indexed (at: one:
+                one // { socket = socket one.socket; } // lib.optionalAttrs (isWritten one.source one) { source = source at one; }
+              ) own.shares);
+            };
+          })
+      ];
+    }`;
+}
