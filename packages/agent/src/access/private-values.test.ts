@@ -22,6 +22,7 @@ const READERS: Readonly<Record<Marker, readonly RoleName[]>> = {
   console: ['operator', 'member', 'owner', 'privileged', 'admin'],
   shell: ['member', 'owner', 'privileged', 'admin'],
   secret: ['owner', 'admin'],
+  backupKey: ['admin'],
 };
 
 /**
@@ -39,6 +40,7 @@ const ROWS: Readonly<Record<string, string>> = {
   'console shell': 'openVmConsole',
   clusterLogin: 'abortRollout createSet getRollout getRolloutLog listRollouts startRollout updateSources',
   secret: 'revealSecret',
+  backupKey: 'revealBackupKey',
   login: 'createProject getProject listProjects listWarnings putVm setProject',
   nothing: `acceptMachine acquireLock addBackupSchedule addBackupTarget adoptVm adoptVolumes annotateHost annotateProject
     annotateVm applyCollection approveFollow attachVolume breakLock can cancelBackupJob cancelVolumeMove
@@ -60,7 +62,7 @@ const ROWS: Readonly<Record<string, string>> = {
     openVmTunnel pauseFollow pauseRollout placeVm planRebalance planSet planVm powerOffHost pruneBackupTarget
     rebalanceCluster rebootHost recreateVolumes rejectMachine rekeyHost releaseLock releaseVm removeBackupSchedule
     removeBackupTarget removeHost renewLock replaceVolumePeer restoreBackup restoreCluster restoreVm restoreVolume
-    resumeFollow resumeRollout resyncHost revokeKey revokeRole revokeToken rollbackSet runAlone setBackupSchedule
+    resumeFollow resumeRollout resyncHost revokeKey revokeRole revokeToken rollbackSet rotateBackupKey runAlone setBackupSchedule
     setBackupTarget setCluster setDevice setFollow setHost setNetwork setPolicy setPowerMethod setRecoveryKey
     setSecret setUser setVolume shapeHost shapeVm snapshotVm snapshotVolume startDiscovery stopDiscovery
     switchHostOff switchHostOn testBackup testChannel undrainHost unlockSecrets verifyAudit verifyBackup

@@ -1,11 +1,16 @@
 /** For tests: a cluster in which every private value is a marker that can be found in any answer. */
+
 import { PassThrough, Readable } from 'node:stream';
 import { assert } from '@n3x/core/base/assert';
 import { sampleRolloutSpec } from '@n3x/core/machine/sample-rollout';
+import { missingReaders } from '@n3x/core/machine/secret/readers';
 import { ClusterState } from '@n3x/core/machine/state/state';
+import { sampleKeys } from '@n3x/core/machine/test-arbitrary-secrets';
 import { NIXOS } from '@n3x/core/model/host/host';
 import { vmSpecSchema, vmStatusSchema } from '@n3x/core/model/vm/vm';
 import type { Teardown } from '../api/test-cluster.ts';
+import { encodeKeys } from '../backups/keys/stored-keys.ts';
+import { seal, wrapAll } from '../secrets/cipher.ts';
 import { guarded } from './test-access.ts';
 import { withData } from './test-data.ts';
 
@@ -21,6 +26,8 @@ export const MARKERS = [
   'console',
   'shell',
   'secret',
+  /** The key of a backup target. */
+  'backupKey',
 ] as const;
 export type Marker = (typeof MARKERS)[number];
 
@@ -59,7 +66,7 @@ export function moduleSpec(version: number) {
 
 /**
  * Starts the hosts with the generated guest `shop.web`, the image-based VM `shop.deb`, the set `shop.pool`, the secret
- * `shop.token` and the rollout `n1`. Each guest has a past revision.
+ * `shop.token`, the key of the backup target `n1`, and the rollout `n1`. Each guest has a past revision.
  */
 export async function marked(t: Teardown) {
   const lab = await guarded(t);
@@ -101,6 +108,14 @@ export async function marked(t: Teardown) {
   await (await lab.two.host.keyring()).announce({ timeoutMs: 60_000, signal: new AbortController().signal });
   const put = await lab.root('PUT', '/v1/secrets/shop.token', { value: mark('secret') });
   assert(put.status < 300, put.text);
+  // The target is removed again, so that no route runs restic. Its key stays.
+  const name = '_target.0123456789abcdef';
+  const values = { key: Buffer.from(mark('backupKey')) };
+  const { sealed, dataKey } = seal('0'.repeat(32), name, 1, encodeKeys({ repository: '/nas', values, former: [] }));
+  const wraps = await wrapAll(dataKey, missingReaders(data.state, { name, hosts: [], wraps: [] }, new Map()));
+  must({ type: 'backupKeysStore', target: 'n1', value: { name, sealed, wraps } });
+  must({ type: 'backupTargetAdd', name: 'n1', settings: { repository: '/nas' }, draft: { keys: sampleKeys(name) } });
+  must({ type: 'backupTargetRemove', name: 'n1' });
 
   const { host } = lab.one;
   const buildLog = [
