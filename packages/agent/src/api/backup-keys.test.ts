@@ -76,6 +76,8 @@ t.test('a delivered secret stays the key of its target, until a rotation replace
   t.equal(await key(), MARK);
   t.match((await root('POST', `${NAS}/rotate`, { key: 'the new key' })).json, { changed: true });
   t.equal(await key(), 'the new key');
+  t.match((await root('POST', `${NAS}/rotate`, { key: 'the new key' })).json, { changed: false });
+  t.match((await root('POST', `${NAS}/rotate`, { key: MARK })).text, 'has had this key before');
   t.equal((await root('DELETE', SECRET)).status, 200);
   t.equal((await root('GET', '/v1/backups')).status, 200);
 });

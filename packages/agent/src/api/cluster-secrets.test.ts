@@ -91,6 +91,7 @@ t.test('a secret that members know serves the cluster only with consent', async 
   await root('PUT', OWN, { value: 'two' });
   t.same(harms(await deliver()), ['SecretKnown'], "a member's VM has it");
   t.equal((await deliver('?accept=SecretKnown')).status, 200);
+  t.same(harms(await root('PUT', OWN, { value: 'three' })), ['SecretKnown'], 'that VM would get a new value too');
 });
 
 t.test('a value that cannot be made again is replaced only with consent', async (t) => {

@@ -3,6 +3,7 @@
 import { normalized } from '@n3x/core/api/normalize';
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
 import { z } from 'zod';
+import { BACKUP_TARGET } from './resources/backup-target.ts';
 import { IMAGE } from './resources/image.ts';
 import { NETWORK } from './resources/network.ts';
 import { PROJECT } from './resources/project.ts';
@@ -36,6 +37,7 @@ export const RESOURCE_TYPES: ReadonlyMap<string, ResourceType> = new Map([
   ['n3x_volume', withShape(VOLUME)],
   ['n3x_project', withShape(PROJECT)],
   ['n3x_secret', withShape(SECRET)],
+  ['n3x_backup_target', withShape(BACKUP_TARGET)],
   ['n3x_backup_schedule', withShape(SCHEDULE)],
 ]);
 

@@ -1,12 +1,12 @@
 /** Notes about the secrets that serve the cluster itself, and about values that cannot be made again. */
 import { firstFew } from '../base/first-few.ts';
-import { channelUsing, k3sUsing, targetsUsing } from '../machine/secret/cluster-uses.ts';
+import { channelUsing, clusterUse, k3sUsing, targetsUsing } from '../machine/secret/cluster-uses.ts';
 import { secretsOfSet, secretUses } from '../machine/secret/uses.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
 import { isDelivered, isForHost, type Secret } from '../model/secret/secret.ts';
 import { rolesIn } from '../model/user/role.ts';
-import { projectOf } from '../model/vm/vm-name.ts';
+import { localName, projectOf } from '../model/vm/vm-name.ts';
 
 /** Whether a secret is a token of k3s: in VMs, or on the hosts under the names that the manual gives. */
 function isK3sToken(state: ClusterState, secret: Secret): boolean {
@@ -20,8 +20,16 @@ function isHostKey({ name }: Secret): boolean {
   return name.endsWith('ssh-host-key');
 }
 
-/** Returns the harm of a new value for a secret whose present value cannot be made again. */
-export function overwriteNotes(state: ClusterState, secret: Secret): Note[] {
+/** Returns the harms of a new value for a secret. */
+export function newValueNotes(state: ClusterState, secret: Secret): Note[] {
+  const { name } = secret;
+  // The VMs of k3s are what its tokens are for.
+  const isForHosts = clusterUse(state, name) !== undefined && k3sUsing(state, name) === undefined;
+  return [...overwriteNotes(state, secret), ...(isForHosts ? readThroughVmNotes(state, name) : [])];
+}
+
+/** Returns the harm of losing a value that cannot be made again. */
+function overwriteNotes(state: ClusterState, secret: Secret): Note[] {
   const only = `the cluster keeps no copy of the present value of secret ${secret.name}`;
   if (isK3sToken(state, secret))
     return [
@@ -65,19 +73,19 @@ function hasMembers(state: ClusterState, project: string): boolean {
   });
 }
 
-/** Returns the harm of making a secret one of the cluster's own, if others than admins may know its value. */
-export function knownValueNotes(state: ClusterState, name: string): Note[] {
-  const secret = state.table('secret').get(name);
-  if (secret === undefined) return [];
-  const wayOut = 'create a new secret for the cluster';
-  if (secret.byMember) {
-    const message = `a user who is no admin has set secret ${name}, and knows its value: ${wayOut}`;
-    return [{ code: 'SecretKnown', message }];
-  }
+/** Returns the harm for a secret of the cluster that members can read through the VMs that have it. */
+function readThroughVmNotes(state: ClusterState, name: string): Note[] {
   const sets = [...state.table('vmset').all()].filter((set) => secretsOfSet(set).includes(name));
   const users = [...sets, ...(secretUses(state).get(name) ?? [])].map((one) => one.name);
   if (users.length === 0 || !hasMembers(state, projectOf(name))) return [];
-  const message = `members of its project can read secret ${name} through ${firstFew(users, 3)}: ${wayOut}`;
+  const message = `members of its project can read secret ${name} through ${firstFew(users, 3)}: take it from there with \`n3xctl vm update ${users[0]} --remove-secret ${localName(name)}\`, and give it a new value`;
+  return [{ code: 'SecretKnown', message }];
+}
+
+/** Returns the harm of making a secret one of the cluster's own, if others than admins may know its value. */
+export function knownValueNotes(state: ClusterState, name: string): Note[] {
+  if (state.table('secret').get(name)?.byMember !== true) return readThroughVmNotes(state, name);
+  const message = `a user who is no admin has set secret ${name}, and knows its value: first give it a new one`;
   return [{ code: 'SecretKnown', message }];
 }
 

@@ -59,10 +59,12 @@ export async function addTarget(): Promise<Form> {
       const body = () => ({
         repository,
         ...(!hasPassword && { keyFile }),
-        values: {
-          ...(hasPassword && { key: typedPassword(values) }),
-          ...Object.fromEntries(login.map((part) => [part, values[part]])),
-        },
+        ...((hasPassword || login.length > 0) && {
+          values: {
+            ...(hasPassword && { key: typedPassword(values) }),
+            ...Object.fromEntries(login.map((part) => [part, values[part]])),
+          },
+        }),
       });
       return [
         step(

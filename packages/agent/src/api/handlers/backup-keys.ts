@@ -231,13 +231,18 @@ async function rotateBackupKey(call: Call<'rotateBackupKey'>): Promise<RouteResu
   requireOwnKeys(state);
   const earlier = earlierChange(call);
   if (earlier !== undefined) return earlier;
-  call.requireConsent(await sharedKeyNotes(call, target));
   const { keyFile } = target.settings;
   const readKey = (path: string) =>
     readFile(path).catch((cause: unknown) => {
       throw new N3xError('N3X_REFUSED', `cannot read the key file ${path}: ${describeError(cause)}`, { cause });
     });
   const presentKey = keyFile === undefined ? undefined : trimmedKey(await readKey(keyFile));
+  // The present key again: the target only takes it over, if it is in a file.
+  if (given !== undefined && (presentKey?.equals(given) ?? (await hasValues(call, target, { key: given })))) {
+    const { keyFile: _, ...settings } = target.settings;
+    return await changeKeys(call, target, { settings, values: { key: given } });
+  }
+  call.requireConsent(await sharedKeyNotes(call, target));
   const rotation = { key: given ?? randomKey(), isGenerated: given === undefined };
   const result = await changeKeys(call, target, { rotation }, presentKey);
   const keep = `keep the new key away from the hosts, in the place of the former one. \`n3xctl backup target key ${name}\` prints it`;

@@ -22,7 +22,7 @@ import { type Note, noteLists } from '@n3x/core/model/note';
 import { isDelivered, isTargetSecret, type Secret } from '@n3x/core/model/secret/secret';
 import { sizeProblem } from '@n3x/core/model/secret/secret-limits';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
-import { hostsLosing, knownValueNotes, overwriteNotes, withdrawalNotes } from '@n3x/core/notes/cluster-secrets';
+import { hostsLosing, knownValueNotes, newValueNotes, withdrawalNotes } from '@n3x/core/notes/cluster-secrets';
 import { newKey, parseKeys, seal, wrap } from '../../secrets/cipher.ts';
 import type { Keyring } from '../../secrets/keyring.ts';
 import { secretView } from '../../views/secret-view.ts';
@@ -134,7 +134,7 @@ async function setSecret(call: Call<'setSecret'>): Promise<RouteResult<'setSecre
   const baseIndex = authorise(call, state, name);
   const isSame = await hasValue(keyring, existing, value);
   if (existing !== undefined && isSame === false)
-    call.requireConsent([...(await tryOnTargets(call, name, value)), ...overwriteNotes(state, existing)]);
+    call.requireConsent([...(await tryOnTargets(call, name, value)), ...newValueNotes(state, existing)]);
   const { sealed, dataKey } = seal(state.cluster.id, name, (existing?.version ?? 0) + 1, value);
   const readers = missingReaders(
     state,

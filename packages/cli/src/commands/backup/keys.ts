@@ -69,7 +69,10 @@ export async function rotateKey(
   });
   if (key === undefined) await showKey(context, [name]);
   else
-    await context.show({ name, ...answer }, { names: [name], text: () => `backup target ${name}: has the new key\n` });
+    await context.show(
+      { name, ...answer },
+      { names: [name], text: () => `backup target ${name}: ${answer.changed ? 'has the new key' : 'unchanged'}\n` },
+    );
   context.showNotes(answer);
   if (flags.wait === false) return;
   const check = async () => {

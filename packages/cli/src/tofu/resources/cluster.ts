@@ -34,6 +34,7 @@ export class Cluster {
   readonly images = this.#cached(() => this.context.call('listImages'));
   readonly volumes = this.#cached(() => this.context.call('listVolumes'));
   readonly secrets = this.#cached(() => this.context.call('listSecrets'));
+  readonly targets = this.#cached(() => this.context.call('listBackupTargets'));
   /** The states that tofu has loaded and not yet destroyed, by kind and name. */
   readonly states = new Map<string, Values>();
   /** The objects that this run has planned to create, by the same keys. */

@@ -31,7 +31,7 @@ export interface Field {
   readonly isWriteOnly: boolean;
 }
 
-const WRITE_ONLY = ['valueWo'];
+const WRITE_ONLY = ['valueWo', 'keyWo', 'credentialsWo', 'caWo', 'sshKeyWo', 'knownHostsWo'];
 const SENSITIVE = [...WRITE_ONLY, 'passwordHash', 'userData'];
 
 /** The fields for the schemas of an object. Throws for a schema that tofu has no type for. */
