@@ -2,6 +2,7 @@
 import { PassThrough } from 'node:stream';
 import { declarationSchema, type Planned } from '@n3x/core/api/collection-routes';
 import { assert } from '@n3x/core/base/assert';
+import { HIDDEN } from '@n3x/core/base/hidden';
 import { IMAGE_VM_TIMEOUTS } from '@n3x/core/model/vm/boot-limits';
 import t, { type Test } from 'tap';
 import { z } from 'zod';
@@ -304,4 +305,17 @@ t.test('the provider sends no secret back, and refuses an old tofu and an unknow
   const request = new Received(encodeMessage({ 1: 'n3x_secret', 2: { 1: pack({ name: 'it', context: UNKNOWN }) } }));
   t.match(encodeMessage(await methods.ValidateResourceConfig(request)).toString(), 'N3X_VERSION');
   t.match(encodeMessage(methods.ConfigureProvider(request)).toString(), 'N3X_INVALID');
+});
+
+t.test('a value that the key may not see is no drift', async (t) => {
+  const guest = (text: string, login: string) =>
+    vm({
+      modules: [
+        { kind: 'text', name: 'own', text },
+        { kind: 'flake', ref: `git+https://${login}@git.example/vms`, attribute: 'web' },
+      ],
+    });
+  const config = guest('{ }', 'ci:password');
+  const { task } = await setUp(t, [{ kind: 'vm', ...guest(HIDDEN, HIDDEN) }]);
+  t.same((await read(VM, task(config)))?.['spec'], config.spec);
 });

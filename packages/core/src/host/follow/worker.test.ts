@@ -3,6 +3,7 @@ import { nextOf } from '../../machine/follow/next.ts';
 import { sampleSpec } from '../../machine/sample.ts';
 import { sampleRolloutSpec } from '../../machine/sample-rollout.ts';
 import { type FollowSettings, isChanging } from '../../model/follow/follow.ts';
+import { keysOf } from '../../model/vm/guest-keys.ts';
 import { BROKEN_MIB, declaredVm, FollowCluster, HALTING_MIB, MONDAY_MS } from './test-cluster.ts';
 
 const name = 'infra';
@@ -468,4 +469,27 @@ t.test('resume plans a waiting commit again', async (t) => {
   lab.run();
   t.same(memory(lab), [512, 256, 256]);
   t.same(lab.results, ['deployed', 'deployed']);
+});
+
+t.test('the way back from a failed commit brings no removed ssh key back', async (t) => {
+  const [ann = '', bob = ''] = ['ann', 'bob'].map((name) => `ssh-ed25519 ${name.padEnd(68, 'A')} ${name}`);
+  const keyed = (sizes: number[], ...sshKeys: string[]) => ({
+    objects: sizes.map((size, at) => declaredVm(`vm${at}`, size, { source: { kind: 'inline', sshKeys } })),
+    systems: systems('first'),
+  });
+  const lab = new FollowCluster(ALL);
+  lab.push(keyed([256, 256], ann, bob));
+  lab.push(keyed([512, BROKEN_MIB], ann));
+  lab.run(300);
+  t.same(
+    [lab.results, memory(lab)],
+    [
+      ['deployed', 'returned'],
+      [256, 256],
+    ],
+  );
+  t.same(
+    [...lab.state.vms()].map(({ spec }) => keysOf(spec)),
+    [[ann], [ann]],
+  );
 });
