@@ -2,11 +2,17 @@
 import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { HIDDEN } from '@n3x/core/base/hidden';
+import { keysOf } from '@n3x/core/model/vm/guest-keys';
+import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import t from 'tap';
 import { sampleImage, sampleManifest, testBackups } from '../backups/test-backups.ts';
 import { upload } from '../backups/upload.ts';
 import { scratch } from '../base/test-scratch.ts';
 import { guarded } from './test-access.ts';
+import { withData } from './test-data.ts';
+
+t.setTimeout(300_000);
 
 t.test('members reach only the backups that this cluster has made of their project', async (t) => {
   const lab = await guarded(t);
@@ -72,4 +78,37 @@ t.test('a copy from an old export gets no key or port that its VM has lost since
   const answer = await lab.root('POST', '/v1/vms/shop.old/import', { manifest });
   t.match(answer.text, /shop.old keeps its present ports, ssh-keys/);
   t.same(lab.cluster.state?.vm('shop.old')?.spec.source, lab.cluster.state?.vm('shop.db')?.spec.source);
+});
+
+t.test('an old backup of a deleted VM gets the keys of its newest one, and its manifest hides modules', async (t) => {
+  const lab = await guarded(t);
+  const directory = await scratch(t);
+  const settings = { repository: join(directory, 'repository'), keyFile: join(directory, 'key') };
+  await writeFile(settings.keyFile, 'key');
+  const restic = testBackups(() => directory).restic({ name: 'vault', settings }, new AbortController().signal);
+  await restic.run(['init']);
+  lab.must({ type: 'backupTargetAdd', name: 'vault', settings });
+  const state = withData(lab).state;
+  const [ann = '', bob = ''] = ['ann', 'bob'].map((name) => `ssh-ed25519 ${name.padEnd(68, 'A')} ${name}`);
+  const store = async (order: number, ...sshKeys: string[]) => {
+    const saved = sampleManifest(64, 'shop.db', state.cluster?.id);
+    const modules = [{ kind: 'text', name: 'own', text: 'marked-value' }];
+    const spec = vmSpecSchema.parse({ source: { ...saved.spec.source, sshKeys, modules } });
+    const images = async () => [await sampleImage(join(directory, 'image'), 64, [])];
+    const facts = { cluster: 'c', schedule: null, order: state.index + order };
+    const stage = join(directory, 'stage');
+    return (await upload({ restic, stage, manifest: { ...saved, spec }, images, facts, count: () => undefined })).id;
+  };
+  const old = await store(0, ann, bob);
+  await store(1, ann);
+  const slow = { 'n3x-timeout-ms': '300000' };
+  const admin = lab.user('ops', { role: 'admin' });
+  t.match((await admin.ask('POST', '/v1/backups/restore', { backup: old }, slow)).text, /keeps its present ssh-keys/);
+  t.same(keysOf(state.vm('shop.db')?.spec ?? sampleManifest(1).spec), [ann]);
+
+  const text = 'forbid (principal, action == Action::"vm.update", resource);';
+  await lab.root('PUT', '/v1/policies/frozen', { text });
+  const member = lab.user('dev', { role: 'member', project: 'shop' });
+  const manifest = await member.ask('GET', `/v1/backups/manifest?backup=${old}`, undefined, slow);
+  t.equal(manifest.at('spec.source.modules.0.text'), HIDDEN);
 });

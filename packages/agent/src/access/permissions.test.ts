@@ -10,7 +10,7 @@ import t from 'tap';
 import { FLAKE_SPEC } from '../api/test-cluster.ts';
 import { guarded } from './test-access.ts';
 import { withData } from './test-data.ts';
-import { requestFor } from './test-routes.ts';
+import { requestFor, withoutRestic } from './test-routes.ts';
 
 const PAGE = new URL('../../../../docs/reference/permissions.md', import.meta.url);
 
@@ -27,6 +27,7 @@ t.test('the table in the docs is true', async (t) => {
   lab.vm('shop.own', FLAKE_SPEC, 1);
   // Nothing changes, so that all callers meet the same state.
   lab.one.host.failWith = new N3xError('N3X_REFUSED', 'allowed');
+  withoutRestic(lab.one.host);
   lab.one.host.join = () => Promise.reject(lab.one.host.failWith);
   const holder = (role: string, project?: string) => {
     const { data } = grantSchema.safeParse({ role, project });

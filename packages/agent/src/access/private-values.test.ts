@@ -22,7 +22,10 @@ const READERS: Readonly<Record<Marker, readonly RoleName[]>> = {
   console: ['operator', 'member', 'owner', 'privileged', 'admin'],
   shell: ['member', 'owner', 'privileged', 'admin'],
   secret: ['owner', 'admin'],
-  backupKey: ['admin'],
+  hostFile: ['admin'],
+  channelUrl: ['admin'],
+  targetKey: ['admin'],
+  targetLogin: [],
 };
 
 /**
@@ -39,8 +42,8 @@ const ROWS: Readonly<Record<string, string>> = {
   'text login console': 'getVmLogs',
   'console shell': 'openVmConsole',
   clusterLogin: 'abortRollout createSet getRollout getRolloutLog listRollouts startRollout updateSources',
-  secret: 'revealSecret',
-  backupKey: 'revealBackupKey',
+  'secret hostFile channelUrl': 'revealSecret',
+  targetKey: 'revealBackupKey',
   login: 'createProject getProject listProjects listWarnings putVm setProject',
   nothing: `acceptMachine acquireLock addBackupSchedule addBackupTarget adoptVm adoptVolumes annotateHost annotateProject
     annotateVm applyCollection approveFollow attachVolume breakLock can cancelBackupJob cancelVolumeMove
@@ -62,8 +65,8 @@ const ROWS: Readonly<Record<string, string>> = {
     openVmTunnel pauseFollow pauseRollout placeVm planRebalance planSet planVm powerOffHost pruneBackupTarget
     rebalanceCluster rebootHost recreateVolumes rejectMachine rekeyHost releaseLock releaseVm removeBackupSchedule
     removeBackupTarget removeHost renewLock replaceVolumePeer restoreBackup restoreCluster restoreVm restoreVolume
-    resumeFollow resumeRollout resyncHost revokeKey revokeRole revokeToken rollbackSet rotateBackupKey runAlone setBackupSchedule
-    setBackupTarget setCluster setDevice setFollow setHost setNetwork setPolicy setPowerMethod setRecoveryKey
+    resumeFollow resumeRollout resyncHost revokeKey revokeRole revokeToken rollbackSet rotateBackupKey runAlone
+    setBackupSchedule setBackupTarget setCluster setDevice setFollow setHost setNetwork setPolicy setPowerMethod setRecoveryKey
     setSecret setUser setVolume shapeHost shapeVm snapshotVm snapshotVolume startDiscovery stopDiscovery
     switchHostOff switchHostOn testBackup testChannel undrainHost unlockSecrets verifyAudit verifyBackup
     verifyBackupTarget whoami`,
@@ -114,7 +117,7 @@ const OWN_REQUESTS: Readonly<Record<string, readonly Asked[]>> = {
 /** The requests to a route: for each marked object of its kind, and each also as a dry run. */
 function requestsFor(id: string, route: Route, stored: Stored, key: string): { path: string; body: unknown }[] {
   const usual = requestFor(route, stored, key);
-  const names = { vmset: ['shop.pool'], secret: ['shop.token'], vm: Object.keys(SPECS) };
+  const names = { vmset: ['shop.pool'], secret: ['shop.token', 'shop.file', 'shop.phone'], vm: Object.keys(SPECS) };
   const ofKind: readonly string[] | undefined = Reflect.get(names, route.access.resource);
   const byName = route.path.includes(':name') ? ofKind?.map((name): Asked => ({ name })) : undefined;
   return (OWN_REQUESTS[id] ?? byName ?? [{}]).flatMap(({ name = 'shop.web', query, body = usual.body }) => {

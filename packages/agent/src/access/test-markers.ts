@@ -1,5 +1,5 @@
 /** For tests: a cluster in which every private value is a marker that can be found in any answer. */
-
+import { join } from 'node:path';
 import { PassThrough, Readable } from 'node:stream';
 import { assert } from '@n3x/core/base/assert';
 import { sampleRolloutSpec } from '@n3x/core/machine/sample-rollout';
@@ -10,9 +10,10 @@ import { NIXOS } from '@n3x/core/model/host/host';
 import { vmSpecSchema, vmStatusSchema } from '@n3x/core/model/vm/vm';
 import type { Teardown } from '../api/test-cluster.ts';
 import { encodeKeys } from '../backups/keys/stored-keys.ts';
-import { seal, wrapAll } from '../secrets/cipher.ts';
+import { seal } from '../secrets/cipher.ts';
 import { guarded } from './test-access.ts';
 import { withData } from './test-data.ts';
+import { withoutRestic } from './test-routes.ts';
 
 /** What the markers stand for. The private fields of a VM have their names. */
 export const MARKERS = [
@@ -26,8 +27,12 @@ export const MARKERS = [
   'console',
   'shell',
   'secret',
-  /** The key of a backup target. */
-  'backupKey',
+  /** Secrets in a project that the cluster itself uses: as a file on the hosts, and for a channel. */
+  'hostFile',
+  'channelUrl',
+  /** What a backup target keeps. */
+  'targetKey',
+  'targetLogin',
 ] as const;
 export type Marker = (typeof MARKERS)[number];
 
@@ -38,7 +43,7 @@ function mark(marker: Marker): string {
 
 /** The markers in an answer, also those in base64. */
 export function markersIn(text: string): Marker[] {
-  return MARKERS.filter((one) => text.includes(mark(one)) || text.includes(btoa(mark(one)).slice(0, 12)));
+  return MARKERS.filter((one) => text.includes(mark(one)) || text.includes(btoa(mark(one)).replace(/.=+$/, '')));
 }
 
 const FLAKE = `git+https://ci:${mark('login')}@git.example/vms?ref=main`;
@@ -64,9 +69,38 @@ export function moduleSpec(version: number) {
   return vmSpecSchema.parse({ source: { kind: 'inline', modules, volumes: [{ name: 'data', sizeMib: 64 }] } });
 }
 
+/** Stores the secrets `shop.token`, `shop.file` and `shop.phone`, and the backup target `n1`. */
+async function plantSecrets({ one, two, cluster, must, root }: Awaited<ReturnType<typeof guarded>>): Promise<void> {
+  await (await two.host.keyring()).announce({ timeoutMs: 60_000, signal: new AbortController().signal });
+  for (const [name, marker] of [
+    ['token', 'secret'],
+    ['file', 'hostFile'],
+    ['phone', 'channelUrl'],
+  ] as const) {
+    const put = await root('PUT', `/v1/secrets/shop.${name}`, { value: mark(marker) });
+    assert(put.status < 300, put.text);
+  }
+  must({ type: 'secretDeliver', name: 'shop.file', hosts: ['n2'] });
+  const urlFile = '/run/n3x/secrets/shop.phone';
+  must({ type: 'channelCreate', name: 'n1', settings: { type: 'ntfy', urlFile, afterSeconds: 60 } });
+
+  const { state } = cluster;
+  assert(state?.cluster !== undefined, 'the cluster exists');
+  const name = `_target.${'0'.repeat(16)}`;
+  const repository = join(one.directory, 'repository');
+  const values = { key: Buffer.from(mark('targetKey')), credentials: Buffer.from(mark('targetLogin')) };
+  const { sealed, dataKey } = seal(state.cluster.id, name, 1, encodeKeys({ repository, values, former: [] }));
+  const readers = missingReaders(state, { name, hosts: [], wraps: [] }, new Map());
+  const wraps = await (await one.host.keyring()).wrapFor(dataKey, readers);
+  must({ type: 'backupKeysStore', target: 'n1', value: { name, sealed, wraps } });
+  const keys = sampleKeys(name, { own: ['key', 'credentials'] });
+  must({ type: 'backupTargetAdd', name: 'n1', settings: { repository }, draft: { keys } });
+  withoutRestic(one.host);
+}
+
 /**
- * Starts the hosts with the generated guest `shop.web`, the image-based VM `shop.deb`, the set `shop.pool`, the secret
- * `shop.token`, the key of the backup target `n1`, and the rollout `n1`. Each guest has a past revision.
+ * Starts the hosts with the generated guest `shop.web`, the image-based VM `shop.deb`, the set `shop.pool`, secrets,
+ * and the rollout `n1`. Each guest has a past revision.
  */
 export async function marked(t: Teardown) {
   const lab = await guarded(t);
@@ -105,17 +139,7 @@ export async function marked(t: Teardown) {
         facts: { ...facts, features: [...facts.features, NIXOS] },
       });
   must({ type: 'rolloutCreate', name: 'n1', spec: sampleRolloutSpec({ flake: HOSTS_FLAKE }), plan: true });
-  await (await lab.two.host.keyring()).announce({ timeoutMs: 60_000, signal: new AbortController().signal });
-  const put = await lab.root('PUT', '/v1/secrets/shop.token', { value: mark('secret') });
-  assert(put.status < 300, put.text);
-  // The target is removed again, so that no route runs restic. Its key stays.
-  const name = '_target.0123456789abcdef';
-  const values = { key: Buffer.from(mark('backupKey')) };
-  const { sealed, dataKey } = seal('0'.repeat(32), name, 1, encodeKeys({ repository: '/nas', values, former: [] }));
-  const wraps = await wrapAll(dataKey, missingReaders(data.state, { name, hosts: [], wraps: [] }, new Map()));
-  must({ type: 'backupKeysStore', target: 'n1', value: { name, sealed, wraps } });
-  must({ type: 'backupTargetAdd', name: 'n1', settings: { repository: '/nas' }, draft: { keys: sampleKeys(name) } });
-  must({ type: 'backupTargetRemove', name: 'n1' });
+  await plantSecrets(lab);
 
   const { host } = lab.one;
   const buildLog = [

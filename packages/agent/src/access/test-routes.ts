@@ -1,7 +1,9 @@
 /** For tests: a valid request for every route. */
 import { readFile } from 'node:fs/promises';
 import type { Route } from '@n3x/core/api/route';
+import { N3xError } from '@n3x/core/base/errors';
 import { OBJECT_KINDS } from '@n3x/core/model/object-kinds';
+import type { TestHost } from '../api/test-cluster.ts';
 import { newKey, PLAIN } from './test-access.ts';
 
 const api = await readFile(new URL('../../../../docs/reference/api.md', import.meta.url), 'utf8');
@@ -47,4 +49,11 @@ export function requestFor(route: Route, { volume, snapshot }: Stored, key: stri
   const query = example?.startsWith('?') ? example : '';
   const body = route.body && (BODIES.find((one) => route.body?.safeParse(one).success) ?? JSON.parse(example ?? '{}'));
   return { path: `${path}${query}`, body };
+}
+
+/** Keeps restic from running on a host, because the examples name real places such as `/mnt/backup`. */
+export function withoutRestic({ backups }: TestHost): void {
+  backups.restic = () => {
+    throw new N3xError('N3X_REFUSED', 'this test has no repository');
+  };
 }
