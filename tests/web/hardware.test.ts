@@ -35,7 +35,8 @@ async function extend(t: Test, me: Awaited<ReturnType<typeof open>>, name: strin
 
   await me.press('Add disk');
   await me.fill({ Size: '32M', 'Mount point': '/srv' });
-  await me.submit('add-disk', /gets the empty disk data of 32M/);
+  if (name === 'own') await me.answer(/hides any files that the guest has in \/srv/, 'Accept');
+  else await me.submit('add-disk', /gets the empty disk data of 32M/);
   await me.press('Add port');
   await me.fill({ 'Guest port': '80' });
   if (before.power === 'running') await me.tick('Now, with a restart');

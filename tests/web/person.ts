@@ -88,6 +88,16 @@ export async function person(
     look,
     dryRun,
     attempt,
+    /** Presses the button of the form, and answers the question for consent that follows. */
+    async answer(harm: RegExp, button: 'Accept' | 'Go back') {
+      const question = 'dialog[aria-label="Accept these consequences?"]';
+      await use(dialog.locator('[type=submit]'));
+      await sees(question, harm);
+      await look('consent');
+      await press(button, question);
+      await page.locator('body:not(:has(dialog)), dialog [role=alert]').waitFor();
+      while (await page.locator('.toast:has(.warn)').count()) await press('Close', '.toast:has(.warn)');
+    },
     follow: (name: string, within = '.menu') => use(page.locator(within).getByRole('link', { name }).first()),
     unfold: (name: string) => use(dialog.locator('summary', { hasText: name })),
     tick: (label: string) => use(field(label), 'Space'),

@@ -36,3 +36,13 @@ t.test('a path on the root file system gets a note', async (t) => {
   t.strictSame(await codes(`${nas}2/n3x`, line, ''), ['TargetOnOwnDisk']);
   t.strictSame(await codes('sftp:nas:/backups', line, ''), []);
 });
+
+t.test('a path in memory, or where a mount is missing, is a harm', async (t) => {
+  const { nas, codes, point } = await setUp(t);
+  const memory = `none ${point} tmpfs rw 0 0\n`;
+  t.strictSame(await codes(join(nas, 'n3x'), '', memory), ['TargetMisplaced']);
+  t.strictSame(await codes(join(nas, 'disk/n3x'), '', `${memory}/dev/sdb1 ${point}/disk xfs rw 0 0\n`), []);
+  t.strictSame(await codes(join(nas, 'n3x'), '', 'none / tmpfs rw 0 0\n'), ['TargetMisplaced'], 'impermanence');
+  t.strictSame(await codes('/mnt/nas/n3x', '', ''), ['TargetMisplaced']);
+  t.strictSame(await codes('/mnt/nas/n3x', '', 'nas:/export /mnt/nas nfs rw 0 0\n'), []);
+});

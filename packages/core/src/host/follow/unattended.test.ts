@@ -433,6 +433,18 @@ t.test('an empty disk beside a kept one waits for an approval, and its note stay
   t.match(lab.follow.noted?.notes[0], { code: /^VolumeStartsEmpty$/, message: /add "from: / });
 });
 
+t.test('a commit that ends a protection waits for an approval', async (t) => {
+  const lab = new FollowCluster();
+  lab.push({ objects: [declaredVm('db', 256, { failover: 'restart' })] });
+  const commit = lab.push({ objects: [declaredVm('db', 256, { failover: 'stay' })] });
+  t.equal(lab.state.vm('db')?.spec.failover, 'restart');
+  t.match(lab.warnings[0], /^FollowWaits: commit 2aaaaaa needs consent to FailoverEnds of vm db: run/);
+  t.equal([...lab.state.events()].find(({ reason }) => reason === 'Noted')?.severity, 'warning');
+  lab.apply({ type: 'followApprove', name, commit });
+  lab.run();
+  t.equal(lab.state.vm('db')?.spec.failover, 'stay');
+});
+
 t.test('a commit that may mean a rename says how to do that, and that way works', async (t) => {
   const lab = new FollowCluster();
   lab.push({ objects: [withDisk('db')] });

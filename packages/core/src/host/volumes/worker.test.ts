@@ -53,6 +53,20 @@ t.test('an action whose effect does not show is repeated ever more rarely', asyn
   t.equal(actions.length, 4, 'after 1, 2 and 4 s');
 });
 
+t.test('a pool in memory is volatile, unless its settings allow that', async (t) => {
+  const lab = new DataCluster();
+  const { worker } = workerOf(lab);
+  const isVolatile = (backend: string) => {
+    const host = lab.state.host(1);
+    return (
+      host && worker.poolFacts([{ name: 'default', sizeMib: 0, can: { ...XFS, backend } }], host, 0)[0]?.isVolatile
+    );
+  };
+  t.strictSame([isVolatile('tmpfs'), isVolatile('xfs')], [true, undefined]);
+  lab.pool(1, { allowsTmpfs: true });
+  t.equal(isVolatile('tmpfs'), undefined);
+});
+
 t.test('the host reports a failed pool with its first time, and new facts when it is back', async (t) => {
   const lab = new DataCluster();
   const { worker, look } = workerOf(lab);
