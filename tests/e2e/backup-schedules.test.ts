@@ -41,7 +41,7 @@ t.test('a schedule prunes its own backups, also after a change, and not those of
   const [third, ...left] = await afterRun('set often');
   t.not(third, second);
   t.same(left, [first]);
-  t.match(await ctl(host, 'backup schedule set often --keep 2'), { code: 2, stderr: /nothing was changed.*--yes/s });
+  t.match(await ctl(host, 'backup schedule set often --keep 1d'), { code: 7, stderr: /nothing was changed.*--yes/s });
   t.match(await ok(host, 'backup prune'), /^backup target vault: deleted 0 of 2 backups/);
 });
 

@@ -10,11 +10,12 @@ t.setTimeout(timeout);
 const browser = await launch();
 t.teardown(() => browser.close());
 const lab = await guarded(t);
-const { state } = withData(lab, 100_000);
+const { state, stop } = withData(lab, 100_000);
 
 await t.test('a form with a harm changes nothing until its user accepts', { timeout }, async (t) => {
   lab.vm('db', { source: { kind: 'inline', volumes: [{ name: 'root', sizeMib: 256, mountPoint: '/' }] } }, 1);
   settle(lab.cluster);
+  stop('db');
   const me = await person(t, browser, lab.one.socket, lab.one.directory, {});
   await me.follow('VMs');
   await me.follow('db', 'main');

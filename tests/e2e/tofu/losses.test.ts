@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
-import { Cluster, outputOf, until } from '../cluster.ts';
+import { Cluster, outputOf } from '../cluster.ts';
 import { formRemote, HEAD, stoppedVms, Workspace } from './workspace.ts';
 
 const cluster = await Cluster.create(1);
@@ -60,21 +60,29 @@ await t.test('a forced replacement deletes no data after delete_data was taken o
 });
 
 await t.test('a replacement does not start empty beside its kept volume', async (t) => {
-  const disk = (from = '') => `volumes {\n name = "data"\n size_mib = 16\n${from}\n}`;
-  const tofu = await applied(vm('returner', '', disk()));
-  const created = async () => (await host.vm('returner')).volumes?.find((one) => one.created)?.uid;
-  const uid = await until('the volume is created', 30_000, created);
+  // A volume is created at the first start of its VM.
+  const returner = (more = '', from = '') =>
+    resource(
+      'vm',
+      'returner',
+      more,
+      `spec {\n memory_mib = 128\n source {\n kind = "inline"\n volumes {\n name = "data"\n size_mib = 16\n${from}\n}\n}\n}`,
+    );
+  const uidOfVolume = async () => (await host.vm('returner')).volumes?.[0]?.uid;
+  const tofu = await applied(returner());
+  const uid = await uidOfVolume();
   const refusal = [/starts empty.*accept = \["VolumeStartsEmpty"\]/];
   t.match(errorsIn(await tofu.run('plan -replace=n3x_vm.it')), refusal);
   await tofu.ok('destroy');
   t.match(errorsIn(await tofu.run('plan')), refusal);
-  await tofu.write('main.tf', HEAD + vm('returner', '', disk(`from = "${uid}"`)));
+  await tofu.write('main.tf', HEAD + returner('', `from = "${uid}"`));
   await tofu.ok('apply');
-  t.equal(await created(), uid);
-  await tofu.write('main.tf', HEAD + vm('returner', 'accept = ["VolumeStartsEmpty"]', disk()));
+  t.equal(await uidOfVolume(), uid);
+  await tofu.write('main.tf', HEAD + returner('accept = ["VolumeStartsEmpty"]'));
   await tofu.ok('apply -replace=n3x_vm.it');
-  t.not((await host.vm('returner')).volumes?.[0]?.uid, uid);
+  t.not(await uidOfVolume(), uid);
   t.match(await tofu.ok('plan'), 'No changes.');
+  await tofu.ok('destroy');
 });
 
 await t.test('what tofu cannot create again is not replaced', async (t) => {

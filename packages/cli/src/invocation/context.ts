@@ -3,7 +3,13 @@
  * a stored cluster: that is `SavedContext`.
  */
 import type { RouteResult } from '@n3x/core/api/routes';
-import { codesOf, dryRunConsequences, refusedConsequences, unaccepted } from '@n3x/core/model/consent';
+import {
+  type Consequence,
+  codesOf,
+  dryRunConsequences,
+  refusedConsequences,
+  unaccepted,
+} from '@n3x/core/model/consent';
 import { messagesOf, type WithNotes } from '@n3x/core/model/note';
 import { dialerOf } from '../contexts/addresses.ts';
 import type { Remote, SavedContext } from '../contexts/schema.ts';
@@ -146,9 +152,7 @@ export class Context {
     for (;;) {
       try {
         const answer = await this.client.call(operation, request);
-        const needed = codesOf(unaccepted(dryRunConsequences(answer), named));
-        if (needed.length > 0 && !this.options.yes)
-          this.warn([`this needs your consent, or --yes: ${needed.join(', ')}`]);
+        this.foretellConsent(unaccepted(dryRunConsequences(answer), named));
         return answer;
       } catch (error) {
         const { accept = [], deadline } = request;
@@ -160,6 +164,12 @@ export class Context {
         request = { ...request, accept: [...accept, ...codesOf(harms)], deadline: new Deadline(leftMs) };
       }
     }
+  }
+
+  /** After a dry run or a plan: says that the real command would ask about these harms. */
+  foretellConsent(harms: readonly Consequence[]): void {
+    if (harms.length > 0 && this.options.yes !== true)
+      this.warn([`this needs your consent, or --yes: ${codesOf(harms).join(', ')}`]);
   }
 
   /** Creates a client for any remote cluster. It is closed when the command ends. */

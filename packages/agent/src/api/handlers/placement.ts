@@ -46,7 +46,7 @@ async function planVm(call: Call<'planVm'>): Promise<View> {
   const at = { index: state.index, atMs: Date.now() };
   const draft = draftVm(state, state.cluster, { name, uid: 'plan', spec, power }, at);
   if (draft.type !== 'refused') {
-    const notes = [...newVmNotes(state, name, spec), ...requestNotes];
+    const notes = [...newVmNotes(state, name, spec, power), ...requestNotes];
     return { ...explanationView(explainPlacement(state, draft.vm), 'now', state.index, false), ...noteFields(notes) };
   }
   const { verdict } = draft;

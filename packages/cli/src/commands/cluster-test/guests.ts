@@ -105,7 +105,11 @@ export class Guest {
   /** Migrates the guest, live if possible. Returns the reason if it migrated offline, and otherwise undefined. */
   async migrate(host: string): Promise<string | undefined> {
     this.closeConsole();
-    const { vm } = await this.#context.call('migrateVm', { params: this.params, body: { host } });
+    const { vm } = await this.#context.call('migrateVm', {
+      params: this.params,
+      body: { host },
+      named: ['ReplicasEnd'],
+    });
     const move = vm.moving !== undefined && 'step' in vm.moving ? vm.moving : undefined;
     this.vm = await waitForMove(this.#context, vm, this.#deadline);
     return move?.live === undefined ? (move?.whyCold ?? 'it cannot migrate live') : undefined;

@@ -125,8 +125,7 @@ export async function diff(context: Context, _args: readonly string[], options: 
   const text = () => `${plans.map((plan) => planText(plan, context.paint)).join('')}${summaries} (plan ${id})\n`;
   await context.show(document(plans), { names, text });
   for (const { plan, files } of parts) checkRefusals(plan, files);
-  const needed = codesOf(plans.flatMap(planHarms));
-  if (needed.length > 0) context.tell(`applying this needs your consent, or --yes: ${needed.join(', ')}`);
+  context.foretellConsent(plans.flatMap(planHarms));
   if (names.length > 0) throw new ExitWith(EXIT_CODES.differs);
 }
 

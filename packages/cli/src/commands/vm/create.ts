@@ -1,6 +1,8 @@
 /** `vm create`: creates a VM, or with `--count` a set. */
+
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { harmsIn } from '@n3x/core/model/consent';
 import type { Context } from '../../invocation/context.ts';
 import { placementText } from '../../output/placement-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
@@ -70,6 +72,7 @@ async function send(context: Context, request: VmCreateRequest, options: VmCreat
     const text = () =>
       `${placementText(placement, context.paint, Date.now(), context.options.output === 'wide')}\nnothing was changed\n`;
     context.showNotes(placement);
+    context.foretellConsent(harmsIn(placement));
     return await context.show({ request, placement }, { names: [name], text });
   }
   const deadlines = waitDeadlines(context, options.wait === true);
@@ -164,6 +167,7 @@ async function createSet(
     const { setPlacementText } = await import('../../output/set-placement-text.ts');
     const text = () => `${setPlacementText(placement, context.paint)}\nnothing was changed\n`;
     context.showNotes(placement);
+    context.foretellConsent(harmsIn(placement));
     return await context.show({ request: asked, placement }, { names: [name], text });
   }
   const deadlines = waitDeadlines(context, options.wait === true);
