@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { exec } from '@n3x/agent/base/exec';
 import { DirectoryPool } from '@n3x/agent/drivers/storage/pools/directory-pool';
 import { IMAGE_FILE } from '@n3x/agent/drivers/storage/pools/pool-driver';
@@ -58,4 +58,21 @@ t.test('an image that is kept apart from its snapshot stays writable in a full p
   await t.rejects(tool('dd', 'if=/dev/zero', `of=${path}/filler`, 'bs=64K'), /No space left/);
   await t.resolves(writeFile(join(from, IMAGE_FILE), randomBytes(4 * MIB), { flag: 'r+', flush: true }));
   t.ok(data.equals(await readFile(join(to, IMAGE_FILE))));
+});
+
+t.test('an image on a btrfs with two disks keeps its checksums', async (t) => {
+  const { path, remove } = await loopDisk('btrfs');
+  const second = join(dirname(path), 'second.img');
+  await tool('truncate', '-s', '512M', second);
+  const device = (await tool('losetup', '--find', '--show', second)).trim();
+  t.teardown(() => tool('losetup', '--detach', device).finally(remove));
+  const driver = new DirectoryPool(path, exec);
+  const old = await mkdtemp(join(path, 'a'));
+  await driver.create(old, MIB);
+  await tool('btrfs', 'device', 'add', device, path);
+  await tool('chattr', '+C', path);
+  const fresh = await mkdtemp(join(path, 'b'));
+  await driver.create(fresh, MIB);
+  t.notMatch(await tool('lsattr', join(fresh, IMAGE_FILE)), /^\S*C/);
+  for (const from of [old, fresh]) await t.resolves(driver.snapshot([{ from, to: await mkdtemp(join(path, 'c')) }]));
 });

@@ -30,7 +30,7 @@ async function whyDirectIoIsUnsafe(path: string, fileSystem: number): Promise<st
   // The attribute `C` (NOCOW) turns off the checksums of a file.
   return /^\S*C/.test(stdout)
     ? undefined
-    : 'an image on btrfs lacks NOCOW: restore the VM from a backup to get an image with NOCOW';
+    : 'it could cause checksum errors in an image on btrfs without NOCOW, as on a RAID: use XFS or a block pool';
 }
 
 /** Checks whether the image at `path` supports direct I/O and io_uring. Rejects with a system error. */

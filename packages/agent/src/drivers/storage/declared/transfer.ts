@@ -2,6 +2,7 @@
  * Turns a place (an image or a shared folder in a VM's directory) into a volume (adopt), and back (release). Neither
  * deletes or overwrites the source.
  */
+
 import { dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { placeTypeOf } from '@n3x/core/model/volume/vm-data';
@@ -14,6 +15,7 @@ import { DriverFailure, FileRefused } from '../../../base/failure.ts';
 import { unlessCode } from '../../../base/files.ts';
 import { openRegular } from '../../../base/guarded-files.ts';
 import { guardedPath } from '../../microvm/place-state.ts';
+import { allowsNoCow } from '../pools/btrfs-health.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { makeFileSystem } from '../pools/file-system.ts';
 import { IMAGE_FILE, type PoolDriver, usableFreeBytes } from '../pools/pool-driver.ts';
@@ -50,8 +52,8 @@ function run(...argv: [string, ...string[]]): ReturnType<typeof exec> {
 
 /**
  * Tries to copy by reflink, and returns whether that worked. btrfs needs both files to agree on NOCOW, so it tries both
- * settings on the empty target. If both fail, the target keeps NOCOW, as under microvm.nix. Other file systems refuse
- * or ignore that flag.
+ * settings on the empty target. If both fail, the target keeps NOCOW, as under microvm.nix, unless it is on a RAID.
+ * Other file systems refuse or ignore that flag.
  */
 async function tryReflink(from: string, to: string): Promise<boolean> {
   for (const flag of ['-C', '+C']) {
@@ -59,6 +61,7 @@ async function tryReflink(from: string, to: string): Promise<boolean> {
     await run('chattr', flag, to);
     if ((await run('cp', '--reflink=always', '--', from, to)).code === 0) return true;
   }
+  if (!(await allowsNoCow(to))) await run('chattr', '-C', to);
   return false;
 }
 

@@ -2,13 +2,25 @@
 import { basename, join } from 'node:path';
 import { realpath } from '../../../base/disk.ts';
 import { exists, namesIn, readIfThere, unlessMissing } from '../../../base/files.ts';
-import type { Mount } from '../../../base/mounts.ts';
+import { type Mount, mountOf } from '../../../base/mounts.ts';
+
+const SYS = '/sys/fs/btrfs';
 
 /** Returns the sysfs directory, below `root`, of the btrfs that includes the device `source`. */
 async function directoryOf(root: string, source: string): Promise<string | undefined> {
   const device = basename((await unlessMissing(realpath(source))) ?? source);
   for (const id of await namesIn(root)) if (await exists(join(root, id, 'devices', device))) return join(root, id);
   return undefined;
+}
+
+/**
+ * Whether new images in a directory on btrfs may do without copy on write, and so without checksums. A RAID needs them
+ * to tell which of its copies is right.
+ */
+export async function allowsNoCow(path: string, root = SYS): Promise<boolean> {
+  const mount = await mountOf(path);
+  const directory = mount && (await directoryOf(root, mount.source));
+  return directory !== undefined && (await namesIn(join(directory, 'devinfo'))).length === 1;
 }
 
 /**
@@ -24,15 +36,15 @@ async function unmirroredText(directory: string, mountPoint: string): Promise<st
 }
 
 /** Returns why a mounted btrfs is degraded, or undefined when it is healthy. Its error counters survive reboots. */
-export async function btrfsDegradation({ source, point }: Mount, root = '/sys/fs/btrfs'): Promise<string | undefined> {
+export async function btrfsDegradation({ source, point }: Mount, root = SYS): Promise<string | undefined> {
   const directory = await directoryOf(root, source);
   if (directory === undefined) return undefined;
   const disks = join(directory, 'devinfo');
   const failing: string[] = [];
   const diskIds = (await namesIn(disks)).sort();
   for (const id of diskIds) {
-    // Images have no checksums, so a scrub would not repair a disk that has missed writes.
-    const replaceAdvice = `run \`btrfs replace start -r ${id} NEW-DISK ${point}\`. A scrub does not repair VMs' images`;
+    // Images with NOCOW have no checksums, so a scrub would not repair a disk that has missed writes.
+    const replaceAdvice = `run \`btrfs replace start -r ${id} NEW-DISK ${point}\`. A scrub does not repair VMs' images with NOCOW`;
     if ((await readIfThere(join(disks, id, 'missing')))?.trim() === '1')
       return `btrfs has lost its disk ${id}: ${replaceAdvice}`;
     const errors = (await readIfThere(join(disks, id, 'error_stats'))) ?? '';

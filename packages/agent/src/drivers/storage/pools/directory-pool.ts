@@ -13,6 +13,7 @@ import { copyFile, open, readFile, rm, stat, statfs, writeFile } from '../../../
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { errorCode, isFull, isMissing, unlessMissing } from '../../../base/files.ts';
+import { allowsNoCow } from './btrfs-health.ts';
 import { directoryHealth } from './directory-health.ts';
 import { countExtents, differingRanges, joinRanges, listExtents } from './extents.ts';
 import { type ByteRange, IMAGE_FILE, type ImagePair, type PoolDriver } from './pool-driver.ts';
@@ -96,9 +97,9 @@ export class DirectoryPool implements PoolDriver {
   create(directory: string, bytes: number): Promise<void> {
     return this.#withDriverFailures(async () => {
       await rm(imageIn(directory), { force: true });
-      // Turn off copy on write, which would split the image at every write of the guest. New files inherit the flag
-      // from their directory.
-      if ((await this.#backend()).name === 'btrfs') await this.#setNoCow(directory, '+C');
+      // Copy on write splits the image at every write of the guest. New files inherit the flag from their directory.
+      if ((await this.#backend()).name === 'btrfs')
+        await this.#setNoCow(directory, (await allowsNoCow(this.#path)) ? '+C' : '-C');
       await using file = await open(imageIn(directory), 'wx', CLOSED_MODE);
       await file.truncate(bytes);
       await file.sync();
@@ -206,13 +207,13 @@ export class DirectoryPool implements PoolDriver {
   }
 
   /** Puts a reflink or a copy of one image into another directory. */
-  async #duplicate({ from, to, isApart, isInUse }: ImagePair): Promise<void> {
+  async #duplicate({ from, to, isApart, isInUse, signal }: ImagePair): Promise<void> {
     const source = imageIn(from);
     const target = imageIn(to);
     await rm(target, { force: true });
     if (isApart === true) return await copySmall(source, target);
-    if (!(await this.#hasReflinks())) return await this.#copy(source, target);
-    // btrfs clones only between files that agree on NOCOW, and images of older builds lack the flag. So after EINVAL,
+    if (!(await this.#hasReflinks())) return await this.#copy(source, target, signal);
+    // btrfs clones only between files that agree on NOCOW, and images on a RAID lack the flag. So after EINVAL,
     // retry with the flag on the target's directory, and then without it.
     const flagsToTry: ('+C' | '-C')[] = (await this.#backend()).name === 'btrfs' ? ['+C', '-C'] : [];
     for (;;) {
@@ -229,9 +230,9 @@ export class DirectoryPool implements PoolDriver {
   }
 
   /** Copies a file. cp(1) asks the kernel for the holes, which Node cannot do. */
-  async #copy(source: string, target: string): Promise<void> {
+  async #copy(source: string, target: string, signal: AbortSignal | undefined): Promise<void> {
     await writeFile(target, '', { flag: 'wx', mode: CLOSED_MODE });
-    const options = { env: toolEnvironment(), timeoutMs: COPY_TIMEOUT_MS };
+    const options = { env: toolEnvironment(), timeoutMs: COPY_TIMEOUT_MS, ...(signal && { signal }) };
     const result = await this.#exec(['cp', '--sparse=always', '--', source, target], options);
     if (result.code === 0) return;
     await rm(target, { force: true });

@@ -35,6 +35,8 @@ export interface ImagePair {
    * the clone.
    */
   readonly isInUse?: boolean;
+  /** Ends a full copy early, which then fails. */
+  readonly signal?: AbortSignal;
 }
 
 /** The size of a pool, and its free space. With `refusal`, the pool accepts no new data despite that space. */
