@@ -34,6 +34,7 @@ const TRUSTED_ENTRIES = [
   '.n3x-paused',
   '.n3x-frozen',
   '.n3x-copying',
+  '.n3x-pool-full',
 ];
 
 /**

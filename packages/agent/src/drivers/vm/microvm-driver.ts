@@ -204,6 +204,7 @@ export class MicrovmDriver implements DriverPort {
       frozen: this.#frozen,
       agents: this.agents,
       switches: this.#switches,
+      poolRoom: (pool) => options.volumes.store.room(pool),
       exec,
       onObserved: (vms) => this.#report(vms),
       onError: (error) => log('microvm.observeFailed', { error: String(error) }),

@@ -16,7 +16,15 @@ import type { Layout } from '../../microvm/layout.ts';
 import { guardedPath, hostPath } from '../../microvm/place-state.ts';
 import { changePlacesRecord, readPlacesRecord } from '../../microvm/places-file.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
-import { hasFailed, mountPointOf, mustGrow, runShare, shareMountAt, type VmHost } from '../volumes/share-mounts.ts';
+import {
+  hasFailed,
+  mountPointOf,
+  mustGrow,
+  runShare,
+  shareMountAt,
+  unwrittenBytes,
+  type VmHost,
+} from '../volumes/share-mounts.ts';
 import { placeOf } from '../volumes/volume-places.ts';
 import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
 
@@ -49,6 +57,14 @@ async function attachedShares(layout: Layout, name: string): Promise<{ place: st
 /** Whether the host has a volume of this VM mounted. */
 export async function hasMountedShare(layout: Layout, name: string): Promise<boolean> {
   return (await attachedShares(layout, name)).some(({ mount }) => mount !== undefined);
+}
+
+/** The bytes that a guest has written to its shares, and that their pools have yet to take. */
+export async function unwrittenShareBytes(layout: Layout, name: string): Promise<number> {
+  let bytes = 0;
+  for (const { mount } of await attachedShares(layout, name))
+    if (mount !== undefined) bytes += await unwrittenBytes(mount);
+  return bytes;
 }
 
 /** Returns why the writes of a running guest do not reach the volume of a share, and the fix. */

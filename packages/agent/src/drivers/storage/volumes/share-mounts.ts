@@ -21,6 +21,9 @@ const WORK_MS = 3_600_000;
 /** A share counts as nearly full when less than this fraction of its space or inodes is free. */
 const FREE_PART_MIN = 0.1;
 
+/** The block size of a share's ext4. */
+const BLOCK_BYTES = 4_096;
+
 /** Where the VMs of this host are, and how they run. */
 export interface VmHost {
   readonly layout: Layout;
@@ -106,9 +109,19 @@ export async function shareMountAt(path: string): Promise<Mount | undefined> {
  * Whether a mounted volume has had an error, after which it accepts no writes. The file system check before a mount
  * resets the error count.
  */
-export async function hasFailed({ device }: Mount): Promise<boolean> {
+export async function hasFailed(mount: Mount): Promise<boolean> {
+  return (await ext4Counter(mount, 'errors_count')) > 0;
+}
+
+/** The bytes that a mounted volume has accepted, and for which it has no blocks yet. */
+export async function unwrittenBytes(mount: Mount): Promise<number> {
+  return (await ext4Counter(mount, 'delayed_allocation_blocks')) * BLOCK_BYTES;
+}
+
+async function ext4Counter({ device }: Mount, counter: string): Promise<number> {
   const name = basename((await unlessMissing(realpath(`/sys/dev/block/${device}`))) ?? device);
-  return Number(await unlessGone(readFile(`/sys/fs/ext4/${name}/errors_count`, 'utf8'))) > 0;
+  // A read during the unmount fails with ENODEV.
+  return Number((await unlessMissing(readFile(`/sys/fs/ext4/${name}/${counter}`, 'utf8'), 'ENODEV', 'EACCES')) ?? 0);
 }
 
 /** Whether a mounted volume has little space or few inodes left. */

@@ -442,6 +442,12 @@ export class VolumeStore {
     });
   }
 
+  /** The free bytes of a pool, and how many of them its configuration keeps in reserve. */
+  async room(pool: string): Promise<{ freeBytes: number; reserveBytes: number }> {
+    const { freeBytes } = await this.reads.run(pool, () => this.driver(pool).room());
+    return { freeBytes, reserveBytes: (this.pools.find(({ name }) => name === pool)?.reserveMib ?? 0) * 1_048_576 };
+  }
+
   /** Free bytes for the snapshots of a volume. */
   async freeBytes(volume: Pick<HostVolume, 'pool'>): Promise<number> {
     await this.preparePool(volume.pool);
