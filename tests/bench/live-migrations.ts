@@ -18,7 +18,6 @@ import { ok, SLOW_MS } from '../e2e/backup-tools.ts';
 import { Cluster, until } from '../e2e/cluster.ts';
 import { MIB } from './copy-pair.ts';
 import type { Figure } from './figure.ts';
-import { eventMs } from './pauses.ts';
 import { median, round } from './statistics.ts';
 
 const ROUNDS = 3;
@@ -29,6 +28,12 @@ const LIMITS = { 'without a limit': 1_048_576, 'limited to 112 MiB/s': 112 };
 interface Times {
   readonly wholeMs: number;
   readonly pauseMs: number;
+}
+
+/** The time in ms of the next event with this name, by QEMU's clock. */
+async function eventMs(watch: Qmp, name: string): Promise<number> {
+  const { timestamp } = await watch.event(name);
+  return timestamp.seconds * 1_000 + timestamp.microseconds / 1_000;
 }
 
 async function watchIn(directory: string): Promise<Qmp> {

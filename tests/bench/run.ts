@@ -40,7 +40,6 @@ import { benchMirrors } from './mirrors.ts';
 import { benchNames } from './names.ts';
 import { benchNetworks } from './networks.ts';
 import { FILES, LOAD_MAX, record } from './page.ts';
-import { benchPauses } from './pauses.ts';
 import { benchPlacement } from './placement.ts';
 import { benchPlacing } from './placing.ts';
 import { benchPoolMoves } from './pool-moves.ts';
@@ -99,7 +98,6 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   metrics: benchMetrics,
   names: benchNames,
   networks: benchNetworks,
-  pauses: benchPauses,
   placement: benchPlacement,
   placing: benchPlacing,
   pools: benchPoolMoves,

@@ -44,11 +44,6 @@ export const SECTIONS = {
     about:
       'An idle, emulated guest with 256 MiB of memory and 512 MiB of data migrates between three daemons on loopback. The direct QEMUs do not encrypt. Medians of three.',
   },
-  pauses: {
-    title: 'Snapshots of a running VM on ext4',
-    about:
-      "Five snapshots of the tiny guest, which writes to two of its three volumes. The pool is in a loop file, and the times are QEMU's. Debian 12 has QEMU 7.2, which also [pauses when the copy starts](../internals/decisions/live-copies.md). That pause is much longer than the pause at the end, and the table has the longer one. From QEMU 9 on, a guest pauses only at the end.",
-  },
   snapshots: {
     title: 'Snapshots',
     about: 'Fragmented images in loop files, compared with `cp --reflink=always` and `sync`.',

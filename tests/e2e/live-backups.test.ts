@@ -98,8 +98,7 @@ t.test('a killed n3xd leaves no job, and the next one takes the snapshot', async
   await until('the snapshot is taken again', SLOW_MS, async () => (await snapshot(name))?.state === 'ready');
   await isOneMoment(t, 'db', 'snapshots', (await snapshot(name))?.id ?? '');
   t.equal(await jobs(), '[]');
-  t.notMatch(JSON.stringify(await watch.execute('query-named-block-nodes', { flat: true })), /n3x-copy/);
-  t.notMatch((await readdir(join(host.stateDirectory, 'db'))).join(), /n3x-copying/);
+  t.notMatch(JSON.stringify(await watch.execute('query-named-block-nodes', { flat: true })), /"node-name":"n3x-view/);
 });
 
 t.test('the backup and the export restore, and the guest finds its data', async (t) => {

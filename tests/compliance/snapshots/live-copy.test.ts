@@ -1,8 +1,10 @@
 /** Full copies of the volumes of a real QEMU on ext4, and everything that can interrupt them. */
-import { chmod, chown, mkdtemp, open, readdir, readFile, rm, stat, statfs, writeFile } from 'node:fs/promises';
+import { chmod, chown, mkdtemp, readdir, readFile, rm, stat, statfs, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readProcess } from '@n3x/agent/base/process-identity';
-import { startMirrors } from '@n3x/agent/drivers/guests/disk-mirrors';
+import { SUCCESSOR_PREFIX, startSuccessor } from '@n3x/agent/drivers/guests/disk-mirrors';
+import { supportsViews } from '@n3x/agent/drivers/guests/disk-views';
+import { announceSize } from '@n3x/agent/drivers/guests/guest-disks';
 import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
 import { diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
 import { SnapshotDriver } from '@n3x/agent/drivers/storage/snapshots/snapshot-driver';
@@ -53,24 +55,27 @@ async function hostOf(t: Test, secondPool = 'default') {
   const images = both.map(({ pool, uid }) => join(store.pool(pool), uid, 'volume.img'));
   const guest = await diskGuest(images, ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']);
   const jobs = async () => JSON.stringify(await guest.ask('query-jobs'));
-  /** Each runs once: at a check of the room while the jobs run, and just before the pause. */
-  const hooks: { copying?: Hook; ready?: Hook } = {};
+  /** Each runs once: after the moment, before and after the copy of the first volume. */
+  const hooks: { copying?: Hook; copied?: Hook } = {};
   const fire = async (name: keyof typeof hooks): Promise<void> => {
     const hook = hooks[name];
-    if (hook === undefined || (await jobs()) === '[]') return;
     hooks[name] = undefined;
-    await hook();
+    await hook?.();
   };
   const pool = store.driver('default');
-  const room = pool.room.bind(pool);
-  pool.room = () => fire('copying').then(room);
+  const clone = pool.clone.bind(pool);
+  pool.clone = async (pair) => {
+    await fire('copying');
+    await clone(pair);
+    await fire('copied');
+  };
   const driver = new SnapshotDriver({
     volumes: store,
     snapshots: volumes.snapshots,
     journal,
     onDone,
     onObserved: () => undefined,
-    guests: { hold: (_name, work) => fire('ready').then(() => work(guest)) },
+    guests: { hold: (_name, work) => work(guest) },
     copying: async () => (guest.notes.has('copying') ? [guest] : []),
     fetch: () => Promise.reject(new Error('nothing is fetched')),
   });
@@ -102,7 +107,7 @@ async function hostOf(t: Test, secondPool = 'default') {
     /** Checks that the guest runs, that none of its writes has failed, and that only these snapshots are left. */
     async isTidy(...snapshots: string[]): Promise<void> {
       t.equal(await jobs(), '[]');
-      t.notMatch(JSON.stringify(await guest.ask('query-named-block-nodes')), /n3x-copy|mirror_top/);
+      t.notMatch(JSON.stringify(await guest.ask('query-named-block-nodes')), /name":"n3x-|mirror_top/);
       t.match(await guest.ask('query-status'), { running: true });
       t.notMatch(JSON.stringify(await guest.ask('query-blockstats')), /"failed_wr_operations":[1-9]/);
       t.same([...guest.notes], []);
@@ -118,7 +123,7 @@ async function areEqual(ones: readonly string[], others: readonly string[]): Pro
 }
 
 for (const secondPool of ['default', 'fast']) {
-  await t.test(`two volumes have one moment while the guest writes, with the second in ${secondPool}`, async (t) => {
+  await t.test(`two volumes have the moment before their copy, with the second in ${secondPool}`, async (t) => {
     const host = await hostOf(t, secondPool);
     const { guest } = host;
     const before = await Promise.all(host.images.map((image) => readFile(image)));
@@ -134,9 +139,11 @@ for (const secondPool of ['default', 'fast']) {
         written += 1;
       }
     })();
-    host.hooks.ready = () => {
-      const then = written;
-      return until('the guest writes', WAIT_MS, async () => written > then + 20);
+    await until('the guest writes', WAIT_MS, async () => written > 20);
+    let atCopy = 0;
+    host.hooks.copying = () => {
+      atCopy = written;
+      return until('the guest writes during the copy', WAIT_MS, async () => written > atCopy + 20);
     };
     t.same(await host.take(), OK);
     const atEnd = written;
@@ -148,7 +155,7 @@ for (const secondPool of ['default', 'fast']) {
     const moment = writes.findLastIndex(([drive, offset, , value]) => copies[drive]?.[offset] === value) + 1;
     for (const [drive, offset, bytes, value] of writes.slice(0, moment))
       before[drive]?.fill(value, offset, offset + bytes);
-    t.ok(moment > 20 && moment <= atEnd + 1, `the snapshot has ${moment} of ${written} writes`);
+    t.ok(moment > 20 && moment <= atCopy + 1, `the snapshot has ${moment} of ${written} writes`);
     t.ok(
       Buffer.concat(copies).equals(Buffer.concat(before)),
       'it has all writes before its last one, and nothing else',
@@ -164,18 +171,31 @@ for (const secondPool of ['default', 'fast']) {
   });
 }
 
-await t.test('a full pool fails the snapshot, and no write of the guest', async (t) => {
+await t.test('what the guest overwrites, zeroes or adds after the request is not in the snapshot', async (t) => {
   const host = await hostOf(t);
-  // The volume has room for these blocks, and the copy has a hole.
-  await host.guest.write(0, 16 * MIB, 8 * MIB, 0);
-  host.hooks.ready = async () => {
-    await host.fill(1);
-    await host.guest.write(0, 16 * MIB, 8 * MIB, 7);
+  const { guest } = host;
+  await guest.write(0, 16 * MIB, 4 * MIB, 1);
+  const before = await Promise.all(host.images.map((image) => readFile(image)));
+  host.hooks.copying = async () => {
+    await guest.write(0, 16 * MIB + 512, MIB, 2);
+    await guest.ask('human-monitor-command', { 'command-line': `qemu-io vd0 "write -q -z -u ${18 * MIB} ${MIB}"` });
+    await guest.write(0, 24 * MIB, 3 * MIB, 3);
   };
-  t.match(await host.take(), { reason: 'DiskFull', message: /No space left on device. The VM is not affected/ });
-  const image = await readFile(host.images[0] ?? '');
-  t.ok(image.subarray(16 * MIB, 24 * MIB).equals(Buffer.alloc(8 * MIB, 7)));
-  await host.isTidy();
+  host.hooks.copied = () => guest.write(1, 24 * MIB, BLOCK, 4);
+  t.same(await host.take(), OK);
+  t.ok(Buffer.concat(await Promise.all(host.copies().map((path) => readFile(path)))).equals(Buffer.concat(before)));
+  await host.isTidy('s2');
+});
+
+await t.test('a QEMU without views gives one moment too, which is the end of the copy', async (t) => {
+  const host = await hostOf(t);
+  const { guest } = host;
+  await guest.ask('object-add', { 'qom-type': 'iothread', id: 'io' });
+  const hasViews = await withControl(guest, supportsViews);
+  host.hooks.copied = () => guest.write(0, 24 * MIB, BLOCK, 4);
+  t.same(await host.take(), OK);
+  t.equal(await areEqual(host.copies(), host.images), !hasViews);
+  await host.isTidy('s2');
 });
 
 await t.test('the copy leaves the reserve, and the room of the volumes', async (t) => {
@@ -192,12 +212,12 @@ await t.test('the copy leaves the reserve, and the room of the volumes', async (
 
 await t.test('a job that somebody else ends gives no snapshot', async (t) => {
   const host = await hostOf(t);
-  host.hooks.copying = () => host.guest.ask('job-cancel', { id: 'n3x-copy-0' });
-  t.match(await host.take(), { ok: false, message: /could not be copied/ });
-  await host.isTidy();
-  // This one ends without an error, but at another moment.
-  host.hooks.ready = () => host.guest.ask('block-job-cancel', { device: 'n3x-copy-1' });
-  t.match(await host.take(), { ok: false, message: /could not be copied/ });
+  host.hooks.copying = async () => {
+    await host.guest.write(0, 0, BLOCK, 1);
+    for (const { id } of (await host.guest.ask('query-jobs')) as { id: string }[])
+      await host.guest.ask('job-cancel', { id });
+  };
+  t.match(await host.take(), { ok: false, message: /the snapshot cannot be read/ });
   await host.isTidy();
 });
 
@@ -220,45 +240,42 @@ await t.test('a guest that ends leaves no snapshot', async (t) => {
   t.same([await readdir(join(host.path, 'snapshots')), [...host.guest.notes]], [[], []]);
 });
 
-await t.test('a frozen guest stays frozen, and loses its jobs when it is thawed', async (t) => {
+await t.test('a frozen guest stays frozen, and loses its views after its thaw', async (t) => {
   t.setTimeout(2 * WAIT_MS);
   const host = await hostOf(t);
   host.hooks.copying = async () => process.kill(host.guest.pid, 'SIGSTOP');
   t.match(await host.take(), { ok: false, message: /^db is frozen, as when its host has no lease/ });
   t.equal((await readProcess(host.guest.pid))?.state, 'T');
   process.kill(host.guest.pid, 'SIGCONT');
-  await until('the jobs are removed', WAIT_MS, async () => host.guest.notes.size === 0);
+  t.same(await host.act({ type: 'drop', id: 's2' }), OK);
   await host.isTidy();
 });
 
 await t.test('the next n3xd removes the jobs of an earlier one', async (t) => {
   const host = await hostOf(t);
-  const leave = async (): Promise<void> => {
-    const path = join(host.path, 'left');
-    await writeFile(path, '');
-    await chown(path, NOBODY, NOBODY);
-    await host.guest.note('copying', true);
-    await using file = await open(path, 'r+');
-    const offer = (bytes: number, use: (path: string) => Promise<unknown>) =>
-      file.truncate(bytes).then(async () => void (await use(path)));
-    await startMirrors(host.guest, [{ name: 'data', image: host.images[0] ?? '', offer }]);
-  };
-  await leave();
+  const image = join(host.path, 'left');
+  await writeFile(image, '');
+  await truncate(image, 32 * MIB);
+  await chown(image, NOBODY, NOBODY);
+  await host.guest.note('copying', true);
+  const options = { isDevice: false, isDirect: false, mayUseIoUring: false, isCut: false, way: 'fine' } as const;
+  const volume = { name: 'data', image: host.images[0] ?? '' };
+  await startSuccessor(host.guest, volume, { ...options, image, node: `${SUCCESSOR_PREFIX}1` });
   host.driver.start();
   await until('the jobs are removed', WAIT_MS, async () => host.guest.notes.size === 0);
   await host.isTidy();
-  await leave();
-  t.same(await host.take(), OK, 'and so does the next copy');
-  await host.isTidy('s2');
 });
 
-await t.test('copies of one guest take turns, and a volume may grow meanwhile', async (t) => {
+await t.test('one guest gets two copies at a time, and a growth ends a copy', async (t) => {
   const host = await hostOf(t);
   await host.guest.write(1, 32 * MIB - BLOCK, BLOCK, 9);
-  host.hooks.copying = () => host.store.grow({ ...host.both[0], sizeMib: 40 });
   t.same(await Promise.all([host.take('s2'), host.take('s3')]), [OK, OK]);
   for (const id of ['s2', 's3']) t.ok(await areEqual(host.copies(id), host.images));
-  t.match(JSON.stringify(await host.guest.ask('query-block')), `"virtual-size":${40 * MIB}`);
+  host.hooks.copying = async () => {
+    await host.store.grow({ ...host.both[0], sizeMib: 40 });
+    await announceSize(host.guest, host.images[0] ?? '', 40 * MIB);
+  };
+  t.match(await host.take('s4'), { ok: false, message: /^the snapshot has ended/ });
   await host.isTidy('s2', 's3');
 });
 

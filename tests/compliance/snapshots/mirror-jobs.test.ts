@@ -5,15 +5,16 @@ import { join } from 'node:path';
 import { execPiped } from '@n3x/agent/base/exec';
 import { scratch } from '@n3x/agent/base/test-scratch';
 import {
-  type DiskMirror,
-  mirrorsAreReady,
+  areJobsReady,
   mirrorWrites,
   removeMirrors,
   SAFE_START_MAJOR,
   SUCCESSOR_PREFIX,
-  startMirrors,
+  type Successor,
+  startSuccessor,
 } from '@n3x/agent/drivers/guests/disk-mirrors';
 import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
+import type { RunningGuest } from '@n3x/agent/drivers/guests/running-guests';
 import { diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
 import { checkJob, UncachedImage } from '@n3x/agent/drivers/storage/copy/job-check';
 import t, { type Test } from 'tap';
@@ -37,13 +38,24 @@ async function sparse(path: string): Promise<string> {
   return path;
 }
 
+function startJob(guest: RunningGuest, image: string, target: string, way: Successor['way']) {
+  const options = { isDevice: false, isDirect: false, mayUseIoUring: false, isCut: false };
+  return startSuccessor(
+    guest,
+    { name: 'data', image },
+    { ...options, node: `${SUCCESSOR_PREFIX}1`, image: target, way },
+  );
+}
+
+const isReady = (guest: RunningGuest) => withControl(guest, (control) => areJobsReady(control, 1));
+
 /** A guest with a job that copies its disk into `directory`. */
 async function copying(t: Test, directory: string) {
   const image = await sparse(join(await scratch(t), 'volume'));
   const target = await sparse(join(directory, 'copy'));
   const guest = await diskGuest([image], ['env', 'MALLOC_MMAP_THRESHOLD_=131072']);
   t.teardown(() => guest.end().then(() => rm(target, { force: true })));
-  await startMirrors(guest, [{ name: 'data', image, offer: async (_, use) => void (await use(target)) }]);
+  await startJob(guest, image, target, 'fine');
   const allWritten = () =>
     until('all writes have succeeded', WAIT_MS, async () =>
       JSON.stringify(await guest.ask('query-blockstats')).includes(`"wr_bytes":${WRITES * WRITE_BYTES}`),
@@ -51,7 +63,7 @@ async function copying(t: Test, directory: string) {
   return {
     guest,
     allWritten,
-    ready: () => until('the job is ready', WAIT_MS, () => mirrorsAreReady(guest, 1)),
+    ready: () => until('the job is ready', WAIT_MS, () => isReady(guest)),
     async beginWrites(): Promise<void> {
       const line = `qemu-io vd0 "aio_write -q -P 7 ${DISK_BYTES / 2} ${WRITE_BYTES}"`;
       for (let at = 0; at < WRITES; at += 1) await guest.ask('human-monitor-command', { 'command-line': line });
@@ -65,30 +77,23 @@ async function copying(t: Test, directory: string) {
   };
 }
 
-await t.test('in an older QEMU, jobs start within one pause', async (t) => {
+await t.test('in an older QEMU, a job starts within a pause', async (t) => {
   const directory = await scratch(t);
-  const images = [await sparse(join(directory, 'one')), await sparse(join(directory, 'two'))];
-  const guest = await diskGuest(images);
+  const image = await sparse(join(directory, 'volume'));
+  const guest = await diskGuest([image]);
   t.teardown(() => guest.end());
   const jobsAtPause: number[] = [];
   const note = async () => void jobsAtPause.push(((await guest.ask('query-jobs')) as unknown[]).length);
-  const mirrors = images.map(
-    (image): DiskMirror => ({
-      name: 'data',
-      image,
-      offer: async (_, use) => void (await use(await sparse(`${image}.copy`))),
-    }),
-  );
-  await startMirrors({ ...guest, note }, mirrors);
+  await startJob({ ...guest, note }, image, await sparse(`${image}.copy`), 'fine');
   const { qemu } = (await guest.ask('query-version')) as { qemu: { major: number } };
-  t.same(jobsAtPause, qemu.major < SAFE_START_MAJOR ? [0, 2] : []);
+  t.same(jobsAtPause, qemu.major < SAFE_START_MAJOR ? [0, 1] : []);
   t.match(await guest.ask('query-status'), { running: true });
 });
 
-for (const isReady of [false, true]) {
-  await t.test(`a job is removed ${isReady ? 'after' : 'before'} it is ready`, async (t) => {
+for (const waits of [false, true]) {
+  await t.test(`a job is removed ${waits ? 'after' : 'before'} it is ready`, async (t) => {
     const { guest, ready, beginWrites, survivesRemoval } = await copying(t, await scratch(t));
-    await (isReady ? ready() : guest.ask('job-pause', { id: 'n3x-copy-0' }));
+    await (waits ? ready() : guest.ask('job-pause', { id: 'n3x-copy-0' }));
     await beginWrites();
     await survivesRemoval();
   });
@@ -99,9 +104,9 @@ await t.test('a job with a full target waits for its removal', async (t) => {
   await ready();
   await beginWrites();
   await allWritten();
-  await t.rejects(mirrorsAreReady(guest, 1), { code: 'ENOSPC' });
+  await t.rejects(isReady(guest), { code: 'ENOSPC' });
   for (const command of ['stop', 'cont']) await guest.ask(command);
-  await t.rejects(mirrorsAreReady(guest, 1), /could not read or write/, 'also when QEMU has forgotten the cause');
+  await t.rejects(isReady(guest), /could not read or write/, 'also when QEMU has forgotten the cause');
   await survivesRemoval();
 });
 
@@ -120,14 +125,11 @@ async function prefilling(t: Test) {
   const target = await sparse(join(directory, 'copy'));
   const guest = await diskGuest([image]);
   t.teardown(() => guest.end());
-  const options = { isDevice: false, isDirect: false, mayUseIoUring: false, isCut: false };
-  const successor = { ...options, node: `${SUCCESSOR_PREFIX}1`, way: 'prefilled' } as const;
-  const offer: DiskMirror['offer'] = async (_, use) => void (await use(target));
   return {
     guest,
     image,
     target,
-    start: () => startMirrors(guest, [{ name: 'data', image, offer, successor }]),
+    start: () => startJob(guest, image, target, 'prefilled'),
     async byteOfCopy(offset: number): Promise<number | undefined> {
       await using file = await open(target, 'r');
       return (await file.read(Buffer.alloc(1), 0, 1, offset)).buffer[0];
@@ -164,8 +166,7 @@ await t.test('the check of a job', async (t) => {
   const checked = async (t: Test, watch: (copying: Awaited<ReturnType<typeof prefilling>>) => Promise<unknown>) => {
     const copying = await prefilling(t);
     const { guest, image, target } = copying;
-    const [job] = await copying.start();
-    if (job === undefined) throw new Error('no job');
+    const job = await copying.start();
     await guest.write(0, 3_000 * MIB + 512, 512, 7);
     await using copy = await UncachedImage.open(target);
     const { signal } = new AbortController();

@@ -84,20 +84,19 @@ for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
     t.same([await leftIn(guest), await readdir(join(hosts.paths[0], 'snapshots'))], [[], []]);
   });
 
-  await t.test(`${type}: a lasting snapshot beside a view is one moment of a guest that writes`, async (t) => {
+  await t.test(`${type}: a lasting snapshot beside a view has the moment before its clone`, async (t) => {
     const hosts = await aged(t, type);
     const guest = await hosts.start();
     const first = await hosts.contents();
     await hosts.take('s1');
     await guest.write(1, 0, MIB, 1);
-    let second: Buffer[] = [];
+    const second = await hosts.contents();
     const pool = hosts.source.volumes.store.driver('default');
     const clone = pool.clone.bind(pool);
     pool.clone = async (pair) => {
-      await clone(pair);
       for (const drive of [0, 1]) await guest.write(drive, 5 * BLOCK, 3 * MIB, 9);
       await io(guest, 0, `write -q -z -u ${8 * MIB} ${MIB}`);
-      second = await hosts.contents();
+      await clone(pair);
     };
     await hosts.take('s2', {});
     await guest.write(0, 0, BLOCK, 3);

@@ -38,8 +38,8 @@ export type SnapshotAction =
    * `writer`. A complete snapshot with this id stays as it is; the remains of an interrupted attempt are deleted first.
    * The guest continues whatever happens, even if n3xd dies.
    *
-   * Where snapshots are full copies, they have the data as of the end of the copy. The action fails if the guest ends
-   * before that.
+   * Where snapshots are full copies, they have the data as of the start of the copy, or of its end with an old QEMU.
+   * The action fails if the guest ends before the copy does.
    */
   | {
       readonly type: 'take';

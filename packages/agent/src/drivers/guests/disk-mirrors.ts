@@ -1,6 +1,6 @@
 /**
  * QEMU's mirror jobs, which copy the disks of a running guest (qemu-qmp-ref(7), `blockdev-mirror`). A failing target
- * halts its job, and never fails a write of the guest. docs/internals/decisions/live-copies.md compares them with other jobs.
+ * halts its job, and never fails a write of the guest. docs/internals/decisions/mirror-jobs.md has the rules.
  *
  * A job must only end while its guest is paused. Otherwise QEMU may crash: `mirror_run` in block/mirror.c frees its
  * bitmaps before it waits for the guest's writes, which still use them. Older versions also let writes use them before they
@@ -14,12 +14,11 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assert } from '@n3x/core/base/assert';
-import { DriverFailure } from '../../base/failure.ts';
 import type { Result } from '../qmp/commands.ts';
 import type { Qmp } from '../qmp/qmp.ts';
 import { unlessRefused } from '../qmp/request.ts';
 import { endRecords, recordWrites } from './disk-views.ts';
-import { type Drive, findDisk } from './guest-disks.ts';
+import { type Drive, findDisk, noDrive } from './guest-disks.ts';
 import { whilePaused, withControl } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
 
@@ -80,6 +79,8 @@ export interface MirrorJob extends Drive {
 export interface Successor {
   /** The target's node name in QEMU. */
   readonly node: string;
+  /** The path of the target, which must be as large as the disk. */
+  readonly image: string;
   /** The copy mode of the job. */
   readonly way: MirrorJob['way'];
   /** Whether the target is a block device, and not a file. */
@@ -89,16 +90,6 @@ export interface Successor {
   readonly mayUseIoUring: boolean;
   /** Whether the guest sees only the first part of the image. */
   readonly isCut: boolean;
-}
-
-/** One image of a guest, and the file that gets its data. */
-export interface DiskMirror {
-  /** Name of the volume, for messages. */
-  readonly name: string;
-  readonly image: string;
-  /** Creates an empty target file of `bytes`, and calls `use` with a path at which QEMU can open it. */
-  offer(bytes: number, use: (path: string) => Promise<unknown>): Promise<void>;
-  readonly successor?: Successor;
 }
 
 /** Returns the mirror jobs that n3x has started in this QEMU. */
@@ -176,8 +167,8 @@ export async function startJobs(control: Qmp, jobs: readonly MirrorJob[]): Promi
 }
 
 /** Opens a successor in QEMU as a raw node. */
-async function addSuccessor(control: Qmp, successor: Successor, filename: string, bytes: number): Promise<void> {
-  const { node, isDevice, isDirect, mayUseIoUring, isCut } = successor;
+async function addSuccessor(control: Qmp, successor: Successor, bytes: number): Promise<void> {
+  const { node, image: filename, isDevice, isDirect, mayUseIoUring, isCut } = successor;
   const add = (aio: string) => {
     const sharedOptions = { discard: 'unmap', cache: { direct: isDirect } };
     const file = { driver: isDevice ? 'host_device' : 'file', filename, aio, ...sharedOptions };
@@ -202,43 +193,27 @@ export async function mirrorWrites(control: Qmp): Promise<void> {
   }
 }
 
-/** Starts a job for each disk, into a file or device of this host. After a rejection, some of them may run. */
-export async function startMirrors(guest: RunningGuest, mirrors: readonly DiskMirror[]): Promise<MirrorJob[]> {
-  const jobs: MirrorJob[] = [];
-  for (const [at, { name, image, offer, successor }] of mirrors.entries()) {
-    const disk = await withControl(guest, (control) => findDisk(control, guest, image));
-    if (disk === undefined) {
-      const message = `the QEMU of ${guest.name} has no drive with the volume ${name}: restart or stop the VM first`;
-      throw new DriverFailure('Unsupported', message, false);
-    }
-    const id = `${MIRROR_PREFIX}${at}`;
-    // The caller syncs the target. If QEMU did, it would do so while the guest is paused.
-    const target = { driver: 'file', discard: 'unmap', 'detect-zeroes': 'unmap', cache: { 'no-flush': true } };
-    await offer(disk.bytes, (filename) =>
-      withControl<unknown>(guest, (control) =>
-        successor === undefined
-          ? control.execute('blockdev-add', { ...target, 'node-name': id, filename })
-          : addSuccessor(control, successor, filename, disk.bytes),
-      ),
-    );
-    jobs.push({ ...disk, id, target: successor?.node ?? id, way: successor?.way ?? 'fine' });
-  }
+/** Starts the job that copies the image of a volume into its successor. After a rejection, the job may run. */
+export async function startSuccessor(
+  guest: RunningGuest,
+  volume: { readonly name: string; readonly image: string },
+  successor: Successor,
+): Promise<MirrorJob> {
+  const disk = await withControl(guest, (control) => findDisk(control, guest, volume.image));
+  if (disk === undefined) throw noDrive(guest.name, volume.name);
+  await withControl(guest, (control) => addSuccessor(control, successor, disk.bytes));
+  const job = { ...disk, id: `${MIRROR_PREFIX}0`, target: successor.node, way: successor.way };
   const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
-  if (qemu.major >= SAFE_START_MAJOR) await withControl(guest, (control) => startJobs(control, jobs));
+  if (qemu.major >= SAFE_START_MAJOR) await withControl(guest, (control) => startJobs(control, [job]));
   else {
     await whilePaused(guest, async (control) => {
       assert(control !== undefined, 'only QEMU has jobs');
-      await startJobs(control, jobs);
+      await startJobs(control, [job]);
       // If a target cannot make holes, its job has its bitmaps long before it has a length.
-      await waitForJobs(control, jobs, isSetUp, START_TIMEOUT_MS);
+      await waitForJobs(control, [job], isSetUp, START_TIMEOUT_MS);
     });
   }
-  return jobs;
-}
-
-/** Whether all `count` targets have the data of their disks, and follow each write. Rejects if a job has failed or ended. */
-export function mirrorsAreReady(guest: RunningGuest, count: number): Promise<boolean> {
-  return withControl(guest, (control) => areJobsReady(control, count));
+  return job;
 }
 
 /** Ends `count` ready jobs of a paused guest. If it resolves, each target has the data that its disk has now. */

@@ -6,8 +6,8 @@
  * filter saves the old data in a file without a name. A `snapshot-access` node joins that file and the disk, and QEMU's
  * NBD server exports it. All of it lives in QEMU, so it outlasts n3xd, and ends with the guest.
  *
- * A snapshot that must last needs no view. Its image is cloned while the guest writes. A patch job, which is also a
- * `blockdev-backup`, then copies the blocks written meanwhile into the clone.
+ * The image of a snapshot that must last is cloned while the guest writes. The blocks written meanwhile then come from a
+ * view. In a QEMU without views, a patch job, which is also a `blockdev-backup`, copies their new data instead.
  */
 
 import { randomBytes } from 'node:crypto';

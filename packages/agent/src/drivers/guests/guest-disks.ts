@@ -1,6 +1,7 @@
 /** Finds and resizes the drives of a running QEMU (qemu-qmp-ref(7), `query-block` and `block_resize`). */
 
 import { realpath } from '../../base/disk.ts';
+import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { resolveProcessPath } from '../qmp/process-arguments.ts';
 import type { Qmp } from '../qmp/qmp.ts';
@@ -56,12 +57,18 @@ export interface Drive {
   readonly bytes: number;
 }
 
+/** The failure of work on a volume that a running guest lacks. */
+export function noDrive(vm: string, volume: string): DriverFailure {
+  const message = `the QEMU of ${vm} has no drive with the volume ${volume}: restart or stop the VM first`;
+  return new DriverFailure('Unsupported', message, false);
+}
+
 /** Finds the drive that uses `image`, and QEMU's name for that file. */
 export async function findDisk(
   control: Qmp,
   guest: Pick<RunningGuest, 'pid'>,
   image: string,
-): Promise<(Drive & { readonly file: string }) | undefined> {
+): Promise<(Drive & { readonly file: string; readonly isReadOnly: boolean }) | undefined> {
   const target = await realpath(image);
   const uid = VOLUME_PATH.exec(image)?.[1];
   for (const { device, inserted } of await control.execute('query-block')) {
@@ -69,8 +76,9 @@ export async function findDisk(
     // The runner knows the image by a link, whose name may be an earlier name of the volume.
     const file = await realpath(resolveProcessPath(guest.pid, driveFilePath(inserted.file))).catch(() => undefined);
     const hasMoved = uid !== undefined && movedVolume(inserted.file) === uid;
-    if (file === target || hasMoved)
-      return { device, node: inserted['node-name'], file: inserted.file, bytes: inserted.image['virtual-size'] };
+    if (file !== target && !hasMoved) continue;
+    const { 'node-name': node, ro: isReadOnly } = inserted;
+    return { device, node, isReadOnly, file: inserted.file, bytes: inserted.image['virtual-size'] };
   }
   return undefined;
 }

@@ -20,7 +20,7 @@ import {
   removeMirrors,
   SUCCESSOR_PREFIX,
   type Successor,
-  startMirrors,
+  startSuccessor,
 } from '../../guests/disk-mirrors.ts';
 import { switchDisk } from '../../guests/disk-switch.ts';
 import { announceSize, findDisk } from '../../guests/guest-disks.ts';
@@ -132,6 +132,7 @@ export class LivePoolCopy {
     // Describes the copy to QEMU, as the image that will replace the guest's present one.
     const successor = {
       node: this.#node,
+      image,
       isDevice: support.isDevice === true,
       isDirect,
       mayUseIoUring: isDirect && (support.whyNoIoUring ?? (await whyNoIoUring(undefined))) === undefined,
@@ -139,10 +140,9 @@ export class LivePoolCopy {
     };
     // The copy is open from the start, so that the final sync reports every write that the disk has lost.
     await using file = await open(image, 'r');
-    const offer = async (_bytes: number, use: (path: string) => Promise<unknown>) => void (await use(image));
+    const volume = { name: source.stamp.name, image: source.image };
     const start = async (way: Successor['way']): Promise<void> => {
-      const mirror = { name: source.stamp.name, image: source.image, offer, successor: { ...successor, way } };
-      [this.#job] = await startMirrors(guest, [mirror]);
+      this.#job = await startSuccessor(guest, volume, { ...successor, way });
     };
     await start(copyMode);
     if (copyMode === 'prefilled') {

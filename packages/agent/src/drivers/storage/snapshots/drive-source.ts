@@ -18,20 +18,28 @@ export interface DriveSource {
   readonly directory?: string;
   /** An unused path in its pool that QEMU's user can reach. */
   readonly lent: string;
+  readonly pool: string;
+  /** Whether its clone is a full copy of a file, which does not check the free space itself. */
+  readonly isCopiedFile: boolean;
   /** Copies the volume while the guest writes. The copy stays writable. */
-  clone(to: PooledImage): Promise<void>;
+  clone(to: PooledImage, signal: AbortSignal): Promise<void>;
 }
 
 /** A volume of a directory pool. */
-export function fileSource({ uid, image, bytes, usedBytes, directory }: FoundVolume): DriveSource {
+export function fileSource(
+  { uid, image, bytes, usedBytes, directory, pool }: FoundVolume,
+  isCopiedFile: boolean,
+): DriveSource {
   return {
     uid,
+    pool,
+    isCopiedFile,
     image,
     bytes,
     usedBytes,
     directory,
     lent: join(directory, `.view${LENT_FILE}`),
-    clone: (to) => to.driver.clone({ from: directory, to: to.directory, isInUse: true }),
+    clone: (to, signal) => to.driver.clone({ from: directory, to: to.directory, isInUse: true, signal }),
   };
 }
 
@@ -39,5 +47,6 @@ export function fileSource({ uid, image, bytes, usedBytes, directory }: FoundVol
 export async function deviceSource(mirror: MirrorSource): Promise<DriveSource> {
   const { volume, image, lent } = mirror;
   const bytes = await mirror.bytes();
-  return { uid: volume.uid, image, bytes, usedBytes: bytes, lent, clone: (to) => mirror.clone(to) };
+  const clone: DriveSource['clone'] = (to, signal) => mirror.clone(to, signal);
+  return { uid: volume.uid, pool: volume.pool, isCopiedFile: false, image, bytes, usedBytes: bytes, lent, clone };
 }

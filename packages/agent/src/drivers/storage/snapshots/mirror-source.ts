@@ -5,10 +5,9 @@ import { join } from 'node:path';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { OpenMirror } from '@n3x/core/ports/mirrors';
 import { DriverFailure } from '../../../base/failure.ts';
-import { type HeldDevice, STEP_BYTES } from '../mirrors/held-device.ts';
+import type { HeldDevice } from '../mirrors/held-device.ts';
 import { LENT_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
-import type { CopySource } from './copy-target.ts';
 
 const MIB = 1_048_576;
 
@@ -20,11 +19,11 @@ export interface CopyLimits {
 }
 
 /** Copies a mirrored volume from its device. The caller must release the device. */
-export class MirrorSource implements CopySource {
+export class MirrorSource {
   readonly volume: HostVolume;
   readonly image: string;
   /**
-   * The path at which QEMU opens the copy. It is in the pool's directory, because QEMU's user cannot enter the
+   * The path at which QEMU opens a file for the snapshot. It is in the pool's directory, because QEMU's user cannot enter the
    * mirror's.
    */
   readonly lent: string;
@@ -56,28 +55,16 @@ export class MirrorSource implements CopySource {
       throw new DriverFailure('HostError', `volume ${name} has grown since the request: try again`, true);
   }
 
-  /**
-   * The amount of data on a device is unknown. So this returns at most one step: what may be copied before the next
-   * check of free space.
-   */
-  missingBytes(copiedBytes: number): Promise<number> {
-    return Promise.resolve(Math.min(STEP_BYTES, Math.max(0, this.volume.sizeMib * MIB - copiedBytes)));
-  }
-
-  sync(): Promise<void> {
-    return this.#device.sync();
-  }
-
   /** Copies a device that nobody writes to, and makes the copy a read-only snapshot. */
   async copy(to: PooledImage): Promise<void> {
     await this.clone(to);
     await to.driver.seal(to.directory);
   }
 
-  /** Copies the device, also while a guest writes. The copy stays writable, so that QEMU can add the later writes. */
-  async clone(to: PooledImage): Promise<void> {
-    const { signal, checkRoom } = this.#limits;
-    await this.sync();
+  /** Copies the device, also while a guest writes. The copy stays writable, so that those writes can be mended. */
+  async clone(to: PooledImage, signal = this.#limits.signal): Promise<void> {
+    const { checkRoom } = this.#limits;
+    await this.#device.sync();
     const bytes = await this.bytes();
     await to.driver.create(to.directory, bytes);
     await this.#device.copyTo({ path: await to.driver.open(to.directory), bytes }, signal, checkRoom);

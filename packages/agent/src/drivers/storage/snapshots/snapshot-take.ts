@@ -6,10 +6,11 @@
 import { assert } from '@n3x/core/base/assert';
 import type { Moment } from '@n3x/core/model/snapshot/snapshot';
 import { TPM_VOLUME } from '@n3x/core/model/vm/boot-limits';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { SnapshotAction } from '@n3x/core/ports/snapshots';
 import { open } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { findDisk } from '../../guests/guest-disks.ts';
+import { findDisk, noDrive } from '../../guests/guest-disks.ts';
 import { FREEZE_LIMIT_MS, whileFrozen } from '../../guests/guest-freeze.ts';
 import { PAUSE_LIMIT_MS, requirePauseSupport, whilePaused, withControl } from '../../guests/guest-pause.ts';
 import type { Guests, RunningGuest } from '../../guests/running-guests.ts';
@@ -19,7 +20,6 @@ import type { ImagePair, PoolDriver } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { VmHost } from '../volumes/share-mounts.ts';
 import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
-import { plainSource } from './copy-target.ts';
 import { type LiveCopies, stoppedDuringCopy } from './live-copies.ts';
 import { MirrorSource } from './mirror-source.ts';
 import { MountedShares } from './mounted-shares.ts';
@@ -105,7 +105,7 @@ interface MirrorPart {
 interface Parts {
   /** The volumes that are neither mirrored nor in `drives` or `files`. */
   readonly plain: readonly Part[];
-  /** The drives of a running guest that QEMU captures itself, as views or as patched clones. */
+  /** The drives of a running guest that QEMU captures itself, as views or as clones. */
   readonly drives: readonly ViewedPart[];
   /** The files of a stopped guest that become views. */
   readonly files: readonly Part[];
@@ -134,7 +134,9 @@ export async function takeSnapshot(context: TakeContext, action: TakeAction, cop
   const files = guest === undefined && mayStayView ? await filesToView(unmirrored) : [];
   // Some of the chosen drives still end as images, so only a subset stays a view and needs no space.
   const chosenUids = [...files, ...drives.map(({ volume }) => volume)].map(({ uid }) => uid);
-  const views = [...files, ...drives.flatMap(({ volume, isView }) => (isView ? volume : []))].map(({ uid }) => uid);
+  const views = [...files, ...drives.flatMap(({ volume, way }) => (way === 'view' ? volume : []))].map(
+    ({ uid }) => uid,
+  );
   const copyPools = await checkPools(snapshots, unmirrored, action, { views, isStopped: guest === undefined });
   for (const { volume } of mirrorSources) copyPools.add(volume.pool);
   const shares = held.use(new MountedShares(context.vmHost, unmirrored, copyPools));
@@ -190,9 +192,30 @@ async function viewFile({ directory: volume, bytes, usedBytes }: FoundVolume, to
 }
 
 /**
- * Takes the snapshot of a running guest with the help of its QEMU. First QEMU copies the volumes in `copyPools`, other
- * than the `drives`, while the guest runs. Then, at one moment, those copies are detached, QEMU captures the `drives`,
- * and the remaining volumes get their snapshot. The `drives` alone need no pause for that.
+ * Returns why a volume that needs a full copy is not among the drives that QEMU captures: the guest cannot write to it.
+ * `late` lists the volumes that the guest was started without. Rejects if the guest may write to it.
+ */
+async function whyNoDrive(
+  guest: RunningGuest,
+  { late = [] }: TakeAction,
+  { uid, name }: Pick<HostVolume, 'uid' | 'name'>,
+  image: string,
+): Promise<'unplugged' | 'readOnly'> {
+  if (guest.hypervisor !== 'qemu') {
+    const message = `${guest.hypervisor} cannot copy the volumes of a running VM: stop ${guest.name} first, or use qemu, or a pool on XFS, btrfs, ZFS or LVM thin`;
+    throw new DriverFailure('Unsupported', message, false);
+  }
+  const disk = await withControl(guest, (control) => findDisk(control, guest, image));
+  if (disk === undefined && late.includes(uid)) return 'unplugged';
+  if (disk === undefined) throw noDrive(guest.name, name);
+  if (disk.isReadOnly) return 'readOnly';
+  const message = `the drive of ${guest.name} with the volume ${name} has another size or format: try again after a growth, or stop the VM first`;
+  throw new DriverFailure('HostError', message, true);
+}
+
+/**
+ * Takes the snapshot of a running guest with the help of its QEMU. At one moment, QEMU captures the `drives`, and the
+ * other volumes get their snapshot. The `drives` alone need no pause for that. The long copies follow while the guest runs.
  */
 async function takeWithQemu(
   context: TakeContext & Copying,
@@ -203,60 +226,50 @@ async function takeWithQemu(
 ): Promise<Moment> {
   const { guests, copies, signal } = context;
   await shares.checkDuration();
-  const frozenShares = plain.filter(({ from }) => shares.isCopied(from));
-  const parts = plain.filter((part) => !frozenShares.includes(part));
-  // `late` lists the volumes that the guest was started without. Find those that it still lacks.
-  const unplugged: FoundVolume[] = [];
-  for (const { from } of guest.hypervisor === 'qemu' ? parts : []) {
-    if (!action.late?.includes(from.stamp.uid)) continue;
-    if ((await withControl(guest, (control) => findDisk(control, guest, from.image))) === undefined)
-      unplugged.push(from);
+  // The small UEFI and TPM volumes are copied in the pause, and so is a new volume that waits for the next start.
+  const atMoment: Part[] = [];
+  const afterwards: Part[] = [];
+  for (const part of plain) {
+    const { pool, stamp, image } = part.from;
+    const isSlowDisk = copyPools.has(pool) && !isFirmwareVolume(stamp);
+    const staysAsItIs =
+      shares.isCopied(part.from) || (isSlowDisk && (await whyNoDrive(guest, action, stamp, image)) === 'readOnly');
+    (staysAsItIs ? afterwards : atMoment).push(part);
   }
-  // QEMU cannot copy what is not one of its drives: the small UEFI and TPM volumes, and a new volume that waits for the
-  // next start.
-  const clonedByPool = parts.filter(
-    ({ from }) => !copyPools.has(from.pool) || isFirmwareVolume(from.stamp) || unplugged.includes(from),
-  );
+  for (const { from } of mirrored) {
+    if (!isFirmwareVolume(from.volume) && (await whyNoDrive(guest, action, from.volume, from.image)) === 'unplugged')
+      throw noDrive(guest.name, from.volume.name);
+  }
   const mirroredFirmware = mirrored.filter(({ from }) => isFirmwareVolume(from.volume));
-  const images = [
-    ...parts.filter((part) => !clonedByPool.includes(part)).map(({ from, to }) => ({ from: plainSource(from), to })),
-    ...mirrored.filter((part) => !mirroredFirmware.includes(part)),
-  ];
-  await using views = new ViewedVolumes(guest, drives);
-  await views.clone();
-  const finish = async (detach?: (control: Qmp) => Promise<void>): Promise<Moment> => {
+  const checkRoom = (pool: string, bytes: number) => checkCopyRoom(context, action.volumes, pool, bytes);
+  await using views = new ViewedVolumes(guest, drives, { signal, checkRoom });
+  await views.prepare();
+  const moment = await copies.after(guest, async () => {
     await shares.flush();
-    const estimateMs = await flushAndEstimate(clonedByPool.map(({ from }) => from));
-    // Pause if QEMU's copies must be detached, or if there are several volumes and not all are among the `drives`.
-    const mustPause = detach !== undefined || action.volumes.length > Math.max(1, drives.length);
+    const estimateMs = await flushAndEstimate(atMoment.map(({ from }) => from));
+    // Pause for a copy that is not atomic, or if there are several volumes and not all are among the `drives`.
+    const mustPause =
+      mirroredFirmware.length > 0 ||
+      atMoment.some(({ from }) => copyPools.has(from.pool)) ||
+      action.volumes.length > Math.max(1, drives.length);
     const fixMoment = async (control: Qmp | undefined): Promise<void> => {
-      if (detach !== undefined) {
-        assert(control !== undefined, 'only QEMU copies its disks');
-        await detach(control);
-      }
       await views.start(control);
       await shares.hold();
-      await cloneAll(clonedByPool);
+      await cloneAll(atMoment);
       for (const { from, to } of mirroredFirmware) await from.copy(to);
     };
-    const moment = await guests.hold(guest.name, async (now) => {
+    return await guests.hold(guest.name, async (now) => {
       if (now?.pid !== guest.pid) throw stoppedDuringCopy(guest.name);
       await views.lend();
       const fixed = await captureRunning(guest, action, { estimateMs, mustPause }, fixMoment);
       await views.publish();
       return fixed;
     });
-    await cloneAll(frozenShares);
-    await shares.release();
-    return moment;
-  };
-  const checkRoom = (pool: string, bytes: number) => checkCopyRoom(context, action.volumes, pool, bytes);
-  // If QEMU has nothing to copy, only wait for the guest's earlier copies.
-  const moment =
-    images.length === 0 && frozenShares.length + drives.length > 0
-      ? await copies.after(guest, finish)
-      : await copies.make({ guest, signal, images, finish, checkRoom });
-  await views.finish(signal);
+  });
+  await cloneAll(afterwards);
+  await shares.release();
+  for (const part of mirrored) if (!mirroredFirmware.includes(part)) await part.from.copy(part.to);
+  await views.finish();
   return moment;
 }
 

@@ -4,8 +4,6 @@
  */
 import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
-import { hasViews, supportsViews } from '../../guests/disk-views.ts';
-import { withControl } from '../../guests/guest-pause.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import type { FoundVolume } from '../volumes/volume-store.ts';
@@ -45,8 +43,7 @@ export async function filesToView(volumes: readonly FoundVolume[]): Promise<Foun
 /**
  * Selects the drives of a running guest that QEMU captures itself, because a snapshot in their pool would be slow:
  * - Fragmented files. `fragmented` caches their uids, because counting extents takes time too.
- * - Mirrors, and files whose snapshot is a full copy, but only if they can stay views or the guest has a view already.
- *   Otherwise a mirror job of QEMU copies them, which cannot harm the guest. QEMU refuses such a job beside a view.
+ * - Mirrors, and files whose snapshot is a full copy.
  *
  * `mayStayView` says that the snapshot is read only once, and so needs no image.
  */
@@ -57,24 +54,16 @@ export async function drivesToView(
 ): Promise<Drive[]> {
   if (guest.hypervisor !== 'qemu') return [];
   const slowDrives: DriveSource[] = [];
-  let isView: boolean | undefined;
-  const staysView = async () => {
-    isView ??= mayStayView && (await withControl(guest, supportsViews));
-    return isView;
-  };
-  const avoidsMirrorJob = async () => (await staysView()) || (await withControl(guest, (control) => hasViews(control)));
-  for (const mirror of mirrors) {
-    if (!isFirmwareVolume(mirror.volume) && (await avoidsMirrorJob())) slowDrives.push(await deviceSource(mirror));
-  }
+  for (const mirror of mirrors) if (!isFirmwareVolume(mirror.volume)) slowDrives.push(await deviceSource(mirror));
   for (const volume of volumes.filter(isDiskFile)) {
     const { uid, driver, directory } = volume;
     if (await isCopied(volume)) {
-      if (await avoidsMirrorJob()) slowDrives.push(fileSource(volume));
+      slowDrives.push(fileSource(volume, true));
     } else if (fragmented.has(uid) || (await driver.snapshotMs(directory)) > REFLINK_MS_MAX) {
       if (fragmented.size >= FRAGMENTED_MAX) fragmented.clear();
       fragmented.add(uid);
-      slowDrives.push(fileSource(volume));
+      slowDrives.push(fileSource(volume, false));
     }
   }
-  return slowDrives.length === 0 ? [] : await drivesOf(guest, slowDrives, await staysView());
+  return slowDrives.length === 0 ? [] : await drivesOf(guest, slowDrives, mayStayView);
 }

@@ -22,7 +22,10 @@ import {
   writtenSince,
 } from '../../guests/disk-views.ts';
 import { withControl } from '../../guests/guest-pause.ts';
+import { isZero } from '../copy/copy-frames.ts';
 import { ImageFile } from '../copy/image-file.ts';
+import { READ_BYTES } from '../copy/range-frames.ts';
+import { splitIntoReads } from '../copy/range-plan.ts';
 import { intersect, span, union } from '../copy/ranges.ts';
 import { type ByteRange, IMAGE_FILE, type PoolDriver } from '../pools/pool-driver.ts';
 import type { ImageReader, ImageView, PooledImage } from '../pools/snapshot-images.ts';
@@ -178,6 +181,28 @@ export class VolumeView implements ImageView {
       // The result is undefined if the base is from another QEMU process, because this one has no bitmap of that name.
       return await writtenSince(guestOf(qemu), { ...qemu, bytes }, since.name);
     });
+  }
+
+  /** Gives a clone of the volume, which was made after the view of a running guest began, the data of the view. */
+  async undoLaterWrites(clone: ImageFile, signal: AbortSignal): Promise<void> {
+    const written = await this.#whileOpen(() => this.#withLaterWrites([]));
+    if (written === undefined) throw new Error('somebody has removed its bitmap');
+    await using reader = await this.open();
+    const buffer = Buffer.allocUnsafe(READ_BYTES);
+    for (const blocks of splitIntoReads(written)) {
+      signal.throwIfAborted();
+      await reader.read(blocks, buffer);
+      const zeros: ByteRange[] = [];
+      let at = 0;
+      for (const block of blocks) {
+        const data = buffer.subarray(at, at + block.length);
+        at += block.length;
+        if (isZero(data)) zeros.push(block);
+        else await clone.write([block], data);
+      }
+      await clone.zero(zeros, signal);
+    }
+    await this.confirm();
   }
 
   /**
