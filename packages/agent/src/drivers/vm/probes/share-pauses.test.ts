@@ -33,6 +33,7 @@ await t.test('a guest is paused before the pool of its share is full, and loses 
       layout,
       exec,
       supervisorOf: () => supervisor,
+      supervisor,
       frozen: new FrozenVms(() => fence),
       poolRoom: (pool) => host.store.room(pool),
       onObserved: ([vm]) => {
