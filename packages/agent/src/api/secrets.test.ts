@@ -74,7 +74,7 @@ t.test('secrets stay in their project, and only admins change the files of hosts
   t.equal((await create('pw')).status, 201);
   t.match((await member.ask('DELETE', PW)).text, /VM shop.web uses secret/);
   t.match((await root('DELETE', '/v1/projects/blog')).text, /has the secret blog.pw2/);
-  await root('PUT', `${PW}/hosts`, { hosts: 'all' });
+  await root('PUT', `${PW}/hosts?accept=SecretKnown`, { hosts: 'all' });
   t.equal((await member.ask('PUT', PW, { value: 'mine' })).status, 403);
   t.equal((await member.ask('DELETE', PW)).status, 403);
 });
