@@ -17,12 +17,12 @@ const SCRIPT_MS = 120_000;
 
 const FLAWED_APPS: Readonly<Record<string, string>> = {
   bad: 'exit 1',
-  cut: "trap 'ip link set eth0 up; exit' TERM\nip link set eth0 down\nsleep infinity & wait",
+  cut: 'ip link set eth0 down\nexec sleep infinity',
 };
 
 /** A system. Beside `app.service`, it has an echo server on port 7, and `old.service`, which always fails: slowly, if `/run/slow` exists. */
 export interface System {
-  /** `app.service` writes this to `/run/app/version`. With `bad`, it fails. With `cut`, the network is down while it runs. */
+  /** `app.service` writes this to `/run/app/version`. With `bad`, it fails. With `cut`, it takes the network down until the next boot. */
   readonly version: string;
   /** `disk`: a store disk. `image`: the same, but the host's store lacks the system. `host`: it shares that store. */
   readonly store?: 'disk' | 'image' | 'host';

@@ -120,12 +120,6 @@ await t.test(
   },
 );
 
-await t.test('a switch that cuts the network goes back, without a probe in the spec', async (t) => {
-  t.match(await update({ version: 'cut' }), { code: 1, stderr: /rolled back .*tcp port 7: .*it answered before/ });
-  t.same(await guestNow(await settled()), { version: '3', boot });
-  t.ok(await echoes('e'));
-});
-
 await t.test('the guest goes back by itself when n3xd is killed halfway', async (t) => {
   const vm = await settled();
   const host = hostOf(vm);
@@ -149,6 +143,13 @@ await t.test('the guest goes back by itself when n3xd is killed halfway', async 
   t.match(await ok('vm history web'), /failed .*rolled back by itself/);
   t.ok(await echoes('d'));
   await ok('vm update web --ready-timeout 5m --host-loss-grace default');
+});
+
+await t.test('a switch that cuts the network goes back, without a probe in the spec', async (t) => {
+  await ok('vm update web --ready-timeout 40s');
+  t.match(await update({ version: 'cut' }), { code: 1, stderr: /rolled back .*tcp port 7: .*it answered before/ });
+  t.same(await guestNow(await settled()), { version: '3', boot });
+  await ok('vm update web --ready-timeout 5m');
 });
 
 await t.test('a guest that must reboot says why, and a failed unit fails that update too', async (t) => {

@@ -280,7 +280,7 @@ export class DeviceLender {
       const mayBeRunning =
         claim.kind === 'foreign' ? (await findForeignProcesses(layout.directory(vm))).length > 0 : run !== null;
       if (loan === undefined || !mayBeRunning) await this.#takeBack(vm);
-      else if (run?.pid != null && !run.stopping) {
+      else if (run?.pid != null) {
         const unplugged = await this.#replug(vm, run.pid, loan);
         this.#setLostDevice(vm, (await this.#findLostDevice(vm, loan)) ?? unplugged);
       }

@@ -23,7 +23,7 @@ import type { StoredBackup } from '../../model/backup/stored-backup.ts';
 import { shortId } from '../../model/backup/vm-backups.ts';
 import { sizeText } from '../../model/quantity.ts';
 import { canRead, hasViewed, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
-import { hasIgnoredStop } from '../../model/vm/ignored-stop.ts';
+import { hasIgnoredStop, stopFirstText } from '../../model/vm/ignored-stop.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { poolAbilities } from '../../model/volume/pool.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
@@ -297,7 +297,8 @@ function inPlaceStep(begun: StartedJob, replaces: Replaces, last: BackupAction |
     const backup = job.backup ?? '';
     return mirrorWait(begun, volumes) ?? { type: 'restore', job: job.name, target: targetOf(begun), backup, volumes };
   }
-  if (next === 'stopping' && hasIgnoredStop(vm)) return failed(`VM ${vm.name} keeps its data: ${vm.status.message}`);
+  if (next === 'stopping' && hasIgnoredStop(vm))
+    return failed(`VM ${vm.name} has not shut down, and keeps its data. ${stopFirstText(vm)}`);
   const limitMs = REPORT_LIMIT_MS + Math.ceil(vm.spec.stopTimeoutSeconds / 60) * 60_000;
   const offer = { type: 'backupExchange', hostId: job.hostId, job: job.name, bytes } as const;
   return { type: 'wait', what: `VM ${vm.name} has not stopped`, limitMs, ...(next !== 'stopping' && { offer }) };

@@ -6,7 +6,7 @@ import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isLeaving, moveOf, preemptedBy } from '../../model/move/move.ts';
 import { IMAGE_VM_TIMEOUTS } from '../../model/vm/boot-limits.ts';
-import { IGNORED_STOPS_SINCE, STOP_IGNORED } from '../../model/vm/ignored-stop.ts';
+import { IGNORED_STOPS_SINCE, STOP_IGNORED, stopFirstText } from '../../model/vm/ignored-stop.ts';
 import { bootOf, type Vm, type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm/vm.ts';
 import { unsavedPlaces } from '../../model/volume/vm-data.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
@@ -50,10 +50,9 @@ function isSpared(state: ClusterState, vm: Vm, found: ObservedVm): boolean {
 
 function wayOutText(vm: Vm): string {
   const { name, power } = vm;
-  const kill = `cut its power with \`n3xctl vm stop ${name} --force\``;
-  if (isLeaving(vm) || (vm.stoppedForRestore ?? vm.volumeTransfer) !== undefined)
-    return `Run \`n3xctl vm stop ${name}\` and power it off from inside, or ${kill}. Then try again`;
-  if (power === 'stopped') return `Power it off from inside, ${kill}, or keep it with \`n3xctl vm start ${name}\``;
+  if (isLeaving(vm) || (vm.stoppedForRestore ?? vm.volumeTransfer) !== undefined) return stopFirstText(vm);
+  if (power === 'stopped')
+    return `Power it off from inside, cut its power with \`n3xctl vm stop ${name} --force\`, or keep it with \`n3xctl vm start ${name}\``;
   return `It restarts when you power it off from inside, or cut its power with \`n3xctl vm reset ${name}\``;
 }
 

@@ -3,7 +3,7 @@
  * when the guest powers off. A move, a restore or a transfer is given up, so that it cannot surprise anybody later.
  */
 import { isLeaving, moveOf } from '../../model/move/move.ts';
-import { IGNORED_STOPS_SINCE, NOT_STOPPED, STOP_IGNORED } from '../../model/vm/ignored-stop.ts';
+import { IGNORED_STOPS_SINCE, NOT_STOPPED, STOP_IGNORED, stopFirstText } from '../../model/vm/ignored-stop.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
@@ -48,5 +48,10 @@ export function settleIgnoredStop(tx: Transaction, name: string): void {
 /** If the guest has ignored its stop, records that `work` was given up. That is a warning until the guest has ended. */
 export function warnNotStopped(tx: Transaction, vm: Vm, work: string): void {
   if (isStopIgnored(tx.state, vm))
-    tx.event(aboutVm(vm.name), NOT_STOPPED, `its ${work} was given up: ${vm.status.message}`, 'warning');
+    tx.event(
+      aboutVm(vm.name),
+      NOT_STOPPED,
+      `its ${work} was given up, because the guest has not shut down. ${stopFirstText(vm)}`,
+      'warning',
+    );
 }

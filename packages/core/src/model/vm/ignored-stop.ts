@@ -8,6 +8,11 @@ export const STOP_IGNORED = 'StopIgnored';
 /** The reason of the event about a move, a restore or a transfer that was given up for such a stop. */
 export const NOT_STOPPED = 'NotStopped';
 
+/** The way out for work that was given up. */
+export function stopFirstText({ name }: { readonly name: string }): string {
+  return `Run \`n3xctl vm stop ${name}\` and power it off from inside, or cut its power with \`n3xctl vm stop ${name} --force\`. Then try again`;
+}
+
 /** Whether the guest has ignored the stop for this generation of its VM, or for a later one. */
 export function hasIgnoredStop(vm: {
   readonly generation: number;
