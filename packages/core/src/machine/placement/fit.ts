@@ -298,8 +298,8 @@ function poolMisfits(vm: Vm, needed: PoolNeeds, host: Host, loads: Loads, foundS
   let found = foundSoFar;
   for (const [pool, { mib, copies }] of needed) {
     const volatile = isPoolVolatile(host, pool) && vm.spec.disposable !== true ? VOLATILE_TEXT : undefined;
-    const failure =
-      poolFailure(host, pool)?.message ?? (mib > 0 ? (poolHealth(host, pool)?.refusal ?? volatile) : undefined);
+    const refusal = mib > 0 ? (poolHealth(host, pool)?.refusal ?? volatile) : undefined;
+    const failure = poolFailure(host, pool)?.message ?? refusal;
     const capacity = poolCapacity(host, pool);
     if (capacity === undefined || failure !== undefined) {
       found = addMisfit(found, { rule: 'pool', pool, has: poolNames(host), ...(failure !== undefined && { failure }) });
