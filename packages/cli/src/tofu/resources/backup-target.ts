@@ -2,11 +2,13 @@
  * The OpenTofu resource `n3x_backup_target`. The provider never reads a key or a login from the cluster. A destroyed
  * target leaves its repository and its key.
  */
+
 import type { TargetView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { TARGET_PARTS, targetSettingsSchema } from '@n3x/core/model/backup/backup-target';
 import { nameSchema } from '@n3x/core/model/names';
 import { z } from 'zod';
+import { ACCEPT, callAccepting } from './consent.ts';
 import { existsAlready, type Resource, showNotes, type Task, type Written } from './resource.ts';
 
 /** `Wo` means write-only: tofu passes such a value to the provider, but does not store it. */
@@ -15,6 +17,7 @@ const value = z.string().optional();
 const schema = targetSettingsSchema
   .extend({
     name: nameSchema,
+    ...ACCEPT,
     /** Whether its key opens the cluster's secrets. */
     secrets: z.boolean().default(true),
     keyWo: value,
@@ -59,8 +62,8 @@ function valuesOf({ keyWo, credentialsWo, caWo, sshKeyWo, knownHostsWo }: Settin
 
 async function write(task: Task, settings: Settings, isNew: boolean): Promise<Written> {
   const { cluster, id } = task;
-  const { context } = cluster;
-  const request = () => ({ params: { name: id }, deadline: cluster.deadline(), pinned: true }) as const;
+  const { accept = [] } = settings;
+  const request = () => ({ params: { name: id }, deadline: cluster.deadline(), pinned: true, accept }) as const;
   const about = `backup target ${id}`;
   cluster.clearCache();
   const actual = await find(task);
@@ -68,7 +71,7 @@ async function write(task: Task, settings: Settings, isNew: boolean): Promise<Wr
   const { repository, secrets } = settings;
   if (actual === undefined) {
     const body = { repository, secrets, ...filesOf(settings), values: valuesOf(settings) };
-    showNotes(task, about, await context.call('addBackupTarget', { ...request(), body }));
+    showNotes(task, about, await callAccepting(cluster, about, 'addBackupTarget', { ...request(), body }));
     cluster.clearCache();
     return {};
   }
@@ -83,9 +86,9 @@ async function write(task: Task, settings: Settings, isNew: boolean): Promise<Wr
   const writesValues = dropped.length > 0 || settings.valuesWoVersion !== actual.valuesWoVersion;
   const { key, ...login } = valuesOf(settings);
   const body = { secrets, ...filesOf(settings), ...(writesValues && { values: login }) };
-  showNotes(task, about, await context.call('setBackupTarget', { ...request(), body }));
+  showNotes(task, about, await callAccepting(cluster, about, 'setBackupTarget', { ...request(), body }));
   if (writesValues && key !== undefined)
-    showNotes(task, about, await context.call('rotateBackupKey', { ...request(), body: { key } }));
+    showNotes(task, about, await callAccepting(cluster, about, 'rotateBackupKey', { ...request(), body: { key } }));
   cluster.clearCache();
   return {};
 }

@@ -2,12 +2,14 @@
  * The OpenTofu resource `n3x_secret`. The provider never reads a value from the cluster, and stores nothing that
  * derives from one.
  */
+
 import { SECRET_ROUTES, type SecretView } from '@n3x/core/api/secret-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { secretHostsSchema } from '@n3x/core/model/secret/secret';
 import { z } from 'zod';
 import { WrongAttribute } from '../values/check.ts';
 import { isEquivalent } from '../values/drift.ts';
+import { ACCEPT, callAccepting } from './consent.ts';
 import { existsAlready, IN_PROJECT, namesOf, type Resource, showNotes, type Task, type Written } from './resource.ts';
 
 const { value, encoding, follow } = SECRET_ROUTES.setSecret.body.shape;
@@ -15,6 +17,7 @@ const { value, encoding, follow } = SECRET_ROUTES.setSecret.body.shape;
 const schema = z
   .strictObject({
     ...IN_PROJECT,
+    ...ACCEPT,
     /** The value. `Wo` means write-only: tofu passes it to the provider, but does not store it. */
     valueWo: value.optional(),
     /** A plan cannot see the write-only value, so the user changes this number to have a new value written. */
@@ -58,6 +61,8 @@ async function find(task: Task): Promise<Settings | undefined> {
 async function write(task: Task, settings: Settings, isNew: boolean): Promise<Written> {
   const { cluster, id } = task;
   const params = { name: id };
+  const about = `secret ${id}`;
+  const { accept = [] } = settings;
   // The API would overwrite a secret that the caller does not see.
   if (isNew) await cluster.assertMayList('secret', settings.project);
   cluster.clearCache();
@@ -68,13 +73,13 @@ async function write(task: Task, settings: Settings, isNew: boolean): Promise<Wr
   if (hasNewVersion || settings.follow !== actual?.follow) {
     if (valueWo === undefined) throw new N3xError(ERROR_CODES.invalid, `secret ${id}: this change needs value_wo`);
     const body = { value: valueWo, encoding: settings.encoding, follow: settings.follow };
-    showNotes(task, `secret ${id}`, await cluster.context.call('setSecret', { params, body }));
+    showNotes(task, about, await callAccepting(cluster, about, 'setSecret', { params, body, accept }));
     cluster.clearCache();
   }
   const hosts = settings.allHosts ? 'all' : sorted(settings.hosts);
   const hasSameHosts = isEquivalent(hosts, actual?.allHosts ? 'all' : actual?.hosts);
   const deliver = async () =>
-    showNotes(task, `secret ${id}`, await cluster.context.call('deliverSecret', { params, body: { hosts } }));
+    showNotes(task, about, await callAccepting(cluster, about, 'deliverSecret', { params, body: { hosts }, accept }));
   return { finish: async () => hasSameHosts || deliver() };
 }
 
@@ -93,10 +98,17 @@ export const SECRET: Resource<Settings> = {
   },
   uid: async (task) => (await viewOf(task))?.createdAtMs.toString(),
   find,
-  expected: (settings) => ({ ...settings, valueWo: undefined, encoding: 'utf8', hosts: sorted(settings.hosts) }),
+  expected: (settings) => ({
+    ...settings,
+    accept: undefined,
+    valueWo: undefined,
+    encoding: 'utf8',
+    hosts: sorted(settings.hosts),
+  }),
   write,
   async delete(task) {
-    const { cluster, id } = task;
-    showNotes(task, `secret ${id}`, await cluster.context.call('deleteSecret', { params: { name: id } }));
+    const { cluster, id, state } = task;
+    const accept = [state['accept']].flat().filter((code) => typeof code === 'string');
+    await callAccepting(cluster, `secret ${id}`, 'deleteSecret', { params: { name: id }, accept });
   },
 };

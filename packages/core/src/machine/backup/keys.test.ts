@@ -82,6 +82,17 @@ t.test('a former key is retired only after somebody has read the new one', async
   t.equal(due(), undefined);
 });
 
+t.test('failed work is a warning for as long as it is due', async (t) => {
+  const { state, apply, target, addOwn } = lab();
+  addOwn();
+  const isWarned = () => warningsOf(state, 0).some(({ code }) => code === 'BackupKeyFailed');
+  const report = { type: 'failed', message: 'it is read-only' } as const;
+  apply({ type: 'backupKeysReport', name: 'nas', secret: target().keys?.secret, report });
+  t.ok(isWarned());
+  apply(sampleKeyChange(state, target(), {}, true));
+  t.notOk(isWarned());
+});
+
 t.test('of two changes that began together, the second is refused', async (t) => {
   const { state, apply, target, addOwn } = lab();
   addOwn();

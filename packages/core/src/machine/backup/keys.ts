@@ -38,14 +38,6 @@ export function secretsOfTarget(state: ClusterState, { keys }: BackupTarget): Se
   return [keys?.secret, keys?.forAgents].flatMap((name) => state.table('secret').get(name) ?? []);
 }
 
-/** The agent hosts that had a target's key as a delivered secret, before the cluster knew what it was. */
-export function agentsWithKey(state: ClusterState, { keys }: BackupTarget): string[] {
-  const told = state.table('secret').get(keys?.copied.find(({ part }) => part === 'key')?.name)?.toldHostIds ?? [];
-  return told
-    .flatMap((id) => state.host(id) ?? [])
-    .flatMap(({ name, settings }) => (settings.role === 'agent' ? name : []));
-}
-
 /** The secrets of removed targets, and of targets that were never added. The newest comes first. */
 export function unusedKeys(state: ClusterState): Secret[] {
   const used = [...state.table('backuptarget').all()].flatMap(({ keys }) => [keys?.secret, keys?.forAgents]);

@@ -31,14 +31,13 @@ import type { VmVolume } from '../../model/volume/volume.ts';
 import { NAMED_MAX, WARNING_CODES, type Warning, type WarningCode } from '../../model/warning/warning.ts';
 import { hasLabels } from '../backup/due.ts';
 import { backupGapProblem } from '../backup/gaps.ts';
-import { agentsWithKey } from '../backup/keys.ts';
+import { keyProblems } from '../backup/key-problems.ts';
 import { collisionProblem } from '../claim/collisions.ts';
 import { isExpectedBack } from '../host/agents.ts';
 import { divergenceAdvice } from '../host/divergence.ts';
 import { imageTroubleText } from '../image/uses.ts';
 import { whyUnbootable } from '../netboot/trials.ts';
 import { followOf } from '../rollout/followed.ts';
-import { secretsOf } from '../secret/uses.ts';
 import { setProgress } from '../set/progress.ts';
 import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -212,29 +211,9 @@ export function* targetWarnings(target: BackupTarget): Generator<Warning> {
   if (target.state?.failure !== undefined) {
     yield warning(target, 'state', 'StateNotSaved', `it lacks the cluster's newest state: ${target.state.failure}`);
   }
-  if (target.keyFailure !== undefined) {
-    yield warning(target, 'key', 'BackupKeyFailed', `n3x keeps trying to update its keys: ${target.keyFailure}`);
-  } else if (target.keys?.unseen) {
-    const advice = `run \`n3xctl backup target key ${name}\`, and keep the key away from the hosts`;
-    yield warning(target, 'key', 'BackupKeyUnsaved', `only this cluster has its key: ${advice}`);
-  }
   if (pruneFailure !== undefined) {
     yield warning(target, 'prune', 'BackupPruneFailed', `old backups are not deleted: ${pruneFailure}`);
   }
-}
-
-/** Warns if a target's key is a secret that a VM has, or that an agent host has had. */
-function* knownKeyWarnings(state: ClusterState, target: BackupTarget): Generator<Warning> {
-  const name = target.keys?.copied.find(({ part }) => part === 'key')?.name;
-  if (name === undefined) return;
-  const vms = [...vmsOfProject(state, projectOf(name))].filter((vm) => secretsOf(vm.name, vm.spec).includes(name));
-  const holders = [
-    ...agentsWithKey(state, target).map((host) => `agent host ${host}`),
-    ...vms.map((vm) => `VM ${vm.name}`),
-  ];
-  if (holders.length === 0) return;
-  const advice = `give the target its own key with \`n3xctl backup target rotate ${target.name}\``;
-  yield warning(target, 'holders', 'BackupKeyKnown', `its key has reached ${firstFew(holders, 3)}: ${advice}`);
 }
 
 /** Warns if a schedule's labels match no VM, so that a typo or a changed label cannot end the backups unnoticed. */
@@ -357,7 +336,7 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
   }
   for (const target of state.table('backuptarget').all()) {
     yield* targetWarnings(target);
-    yield* knownKeyWarnings(state, target);
+    yield* keyProblems(state, target).map(({ topic, code, message }) => warning(target, topic, code, message));
   }
   for (const schedule of state.table('backupschedule').all()) yield* scheduleWarnings(state, schedule);
   for (const image of state.table('image').all()) yield* imageWarnings(state, image);
