@@ -24,10 +24,8 @@ await t.test('a backup and its copy need no file on the host', async (t) => {
   await ok(host, 'vm stop db --wait');
   const at = new Date(Date.now() + 15_000).toISOString().slice(11, 19);
   await ok(host, `backup schedule create nightly --target first --copy-to second --keep 7d --time-zone UTC --at ${at}`);
-  const copy = await until('the copy has ended', SLOW_MS, async () =>
-    (await items(host, 'backup job list')).find(({ type, endedAtMs }) => type === 'copy' && endedAtMs),
-  );
-  t.equal(copy['state'], 'done', String(copy['message']));
+  await until('the copy is there', SLOW_MS, async () => (await items(host, 'backup list --target second')).length > 0);
+  t.notMatch(await ok(host, 'backup job list'), 'failed');
 });
 
 await t.test('a login that does not work changes nothing', async (t) => {

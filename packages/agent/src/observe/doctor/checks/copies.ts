@@ -2,8 +2,10 @@
  * The doctor's checks of the backups, replicas, mirrors and snapshots of the VMs whose data is on this host, of backup
  * targets, and of the notification channels.
  */
+
 import { dataHostId } from '@n3x/core/machine/backup/due';
 import { backupGapProblem } from '@n3x/core/machine/backup/gaps';
+import { keyProblems } from '@n3x/core/machine/backup/key-problems';
 import { secretServers } from '@n3x/core/machine/secret/readers';
 import { copiesOf } from '@n3x/core/machine/warning/copies';
 import {
@@ -77,7 +79,9 @@ const targets: Check = async (survey) => {
     ),
   );
   const targetResults = [...state.table('backuptarget').all()].flatMap((target) => {
-    const found = [...targetWarnings(target)].map(({ message }) => warn(`backup target ${target.name}: ${message}`));
+    const found = [...targetWarnings(target), ...keyProblems(state, target)].map(({ message }) =>
+      warn(`backup target ${target.name}: ${message}`),
+    );
     return found.length > 0 ? found : ok('no job has reported damage in a backup target, or a failed prune');
   });
   const scheduleWarnings = [...maintenanceWarnings(state, Date.now())];
