@@ -97,10 +97,11 @@ async function checkRunner(runner: string, input: FlakeInput, guest: Guest): Pro
       guestPort,
     })),
   );
-  const { shell: _shell, path: _path, places, ...notes } = (await readNotes(runner)) ?? {};
+  const { shell: _shell, path: _path, places, addresses, ...notes } = (await readNotes(runner)) ?? {};
   const { stateVersion } = guest;
   deepEqual(notes, { vcpu: spec.vcpu, mem: spec.memoryMib, disks: source.volumes.length, stateVersion });
   deepEqual(locatePlaces(readPlaces(places), '/vms/web', spec), [], 'all its data is in the volumes of its spec');
+  deepEqual(addresses, [], 'its addresses are among its settings, and no part of its system');
   equal(stateVersion, input.stateVersion ?? guest.release);
   deepEqual(
     guest.withoutUuid,

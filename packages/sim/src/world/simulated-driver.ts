@@ -333,6 +333,8 @@ export class SimulatedDriver {
     const found = this.#vms.get(name);
     if (found?.uid !== uid) return;
     found.managed = false;
+    // As on a real host, the fencing watchdog leaves it alone from now on.
+    found.fenced = false;
     this.#machine.disks.places?.handBack(found);
     this.#report();
   }
