@@ -387,8 +387,8 @@ function maintenanceNeeds(state: ClusterState, name: string, settings: ScheduleS
   if (testDays === undefined || (testDays === old?.testDays && same(select, old.select))) return needs;
   needs.push({ action: 'backup.test', project, because }, { action: 'vm.create', project, because });
   for (const vm of vmsOfProject(state, project)) {
-    const spec = hasLabels(vm, select) && vm.volumes?.length ? testSpec(vm.spec) : undefined;
-    if (spec !== undefined) needs.push(vmNeed('backup.test', vm.name, because), ...specNeeds(state, vm.name, spec));
+    if (!hasLabels(vm, select) || !vm.volumes?.length) continue;
+    needs.push(vmNeed('backup.test', vm.name, because), ...specNeeds(state, vm.name, testSpec(vm.spec)));
   }
   return needs;
 }

@@ -47,6 +47,7 @@ export const NOTE_LEVELS = {
   CopyStops: 'warning',
   CopyStaysStopped: 'warning',
   ShareNotNamed: 'warning',
+  StorageLooksLocal: 'warning',
   SnapshotsKeepPool: 'effect',
   ReplicasWait: 'warning',
   BackupsWait: 'effect',

@@ -1,8 +1,11 @@
 /** Notes about the images and shares of a guest's own configuration. */
+
 import { firstFew } from '../base/first-few.ts';
+import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
-import { type Vm, vmVolumes } from '../model/vm/vm.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
+import { isOnDisk } from '../model/volume/data-place.ts';
 import {
   dataPlacesText,
   dataPlaceText,
@@ -10,7 +13,14 @@ import {
   unnamedSharesText,
   volumeObstacle,
 } from '../model/volume/data-place-text.ts';
-import { bindingPlaces, declaredVolumes, placesOf, serves, unsavedPlaces } from '../model/volume/vm-data.ts';
+import {
+  bindingPlaces,
+  declaredVolumes,
+  isOnSharedStorage,
+  placesOf,
+  serves,
+  unsavedPlaces,
+} from '../model/volume/vm-data.ts';
 
 /**
  * Returns a note, for a VM that is being deleted, on the data that n3x did not create and therefore does not delete.
@@ -32,6 +42,19 @@ export function givenBackNotes(vm: Vm): Note[] {
   const restart = vm.power === 'running' ? ', for which the guest has restarted' : '';
   const message = `${vm.name} has plain files again for ${firstFew(paths, 3)}${restart}. Its snapshots and replicas are deleted`;
   return [{ code: 'SnapshotsEnd', message }];
+}
+
+/** Returns a note if an update declares places as shared storage that the VM's host does not mount from a file server. */
+export function localStorageNotes(state: ClusterState, before: Vm, { sharedStorage }: VmSpec): Note[] {
+  const host = state.host(before.assignment?.hostId);
+  if (host === undefined || !inForce(state, 9)) return [];
+  const local = bindingPlaces(before).filter(
+    (place) =>
+      isOnDisk(place) && place.isRemote !== true && isOnSharedStorage({ ...before.spec, sharedStorage }, place),
+  );
+  if (local.length === 0) return [];
+  const message = `${host.name} has ${dataPlacesText(local)} on no network file system that n3x knows. n3x copies none of it, and starts ${before.name} on no host that lacks its files`;
+  return [{ code: 'StorageLooksLocal', message }];
 }
 
 /** Returns notes for `volume adopt` on what still keeps the VM on its host. */

@@ -17,6 +17,7 @@ import { NEWEST_HARDWARE } from '../model/vm/hardware-revision.ts';
 import { hasFailedToBoot } from '../model/vm/run-state.ts';
 import { bootOf, type Vm, type VmSpec, vmFailover, vmVolumes } from '../model/vm/vm.ts';
 import type { VmVolume } from '../model/volume/volume.ts';
+import { localStorageNotes } from './data-places.ts';
 import { followedRollbackNotes } from './followed.ts';
 import { pendingNotes } from './pending.ts';
 import { endedProtections } from './protections.ts';
@@ -148,6 +149,7 @@ export function changeNotes(state: ClusterState, before: Vm | VmSet, after: Vm |
       ? []
       : keptFailoverNotes(before, next)),
     ...failedSpecNotes(before, next),
+    ...(before.kind === 'vm' ? localStorageNotes(state, before, next) : []),
     ...startOrderNotes(state, after.name, next, old),
   ];
 }

@@ -6,6 +6,7 @@ import type { Evaluated } from '../../model/vm/revision.ts';
 import type { Vm, VmSpecInput, VmStatus } from '../../model/vm/vm.ts';
 import type { DataPlace } from '../../model/volume/data-place.ts';
 import { sharingAtStart, yieldingCopyNotes } from '../../notes/collisions.ts';
+import { localStorageNotes } from '../../notes/data-places.ts';
 import { sampleFacts, sampleSettings } from '../sample.ts';
 import { said } from '../snapshot/test-cluster.ts';
 import { JudgedCluster } from '../test-judged.ts';
@@ -219,4 +220,13 @@ t.test('only a running guest can empty a share on shared storage', async (t) => 
   t.same(driverVm(lab.vm('wiki'), 1).filledPaths, ['/srv/photos']);
   lab.run('wiki');
   t.equal(driverVm(lab.vm('wiki'), 1).filledPaths, undefined);
+});
+
+t.test('shared storage on a local file system gets a note', async (t) => {
+  const codesFor = (place: DataPlace) => {
+    const lab = withWiki({ places: [place] });
+    const wiki = lab.vm('wiki');
+    return localStorageNotes(lab.state, wiki, { ...wiki.spec, sharedStorage: ['/srv'] }).map(({ code }) => code);
+  };
+  t.same([codesFor(PHOTOS), codesFor({ ...PHOTOS, isRemote: true })], [['StorageLooksLocal'], []]);
 });
