@@ -4,8 +4,8 @@
  * these promises, not from the state machine's `apply`.
  */
 import type { ObjectChange } from '@n3x/core/model/object';
-import type { VmSet } from '@n3x/core/model/set/vm-set';
-import type { Vm } from '@n3x/core/model/vm/vm';
+import { templateRevision, type VmSet } from '@n3x/core/model/set/vm-set';
+import type { Vm, VmSpec } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import { rule } from '../world/rule.ts';
 
@@ -24,6 +24,20 @@ export const SET_GATE = rule('sets gate', {
   shows: ['clients', 'applies'],
 });
 
+export const SET_ACCESS = rule('sets access', {
+  summary: 'no rollback of a set or its VMs publishes a port that was removed',
+  promise: 'A rollback publishes no port that an update has removed.',
+  broken: 'The earlier spec came back whole. Look at its ports, and at those of the revision that was left.',
+  shows: ['clients', 'applies'],
+});
+
+/** The ports of the virtual IP that `after` has, and `before` has not. */
+function addedPorts(before: VmSpec | undefined, after: VmSpec | undefined): number[] {
+  const portsOf = (spec: VmSpec | undefined) =>
+    spec?.source.kind === 'inline' ? spec.source.forwards.flatMap(({ clusterPort }) => clusterPort ?? []) : [];
+  return before === undefined ? [] : portsOf(after).filter((port) => !portsOf(before).includes(port));
+}
+
 /** Whether a member is available according to the log, assuming that its host is up. */
 export function isServing({ status, revision, power, deleting, restarts }: Vm): boolean {
   if (restarts > status.observedRestarts) return false;
@@ -41,6 +55,7 @@ export class SetChecker {
    */
   readonly #failed = new Set<string>();
   #updates = 0;
+  #commandFormat = 0;
 
   /** Number of member updates seen. */
   get updates(): number {
@@ -50,12 +65,30 @@ export class SetChecker {
   /** Processes the changes of one entry. Throws `Violation`. */
   applied(changes: readonly ObjectChange[]): void {
     for (const { kind, name, object } of changes) {
+      if (object?.kind === 'cluster') this.#commandFormat = object.commandFormat ?? 0;
+      if (object?.kind === 'vmset') this.#checkSetRollback(object, changes);
       if (kind === 'vmset') {
         if (object?.kind === 'vmset') this.#sets.set(name, object);
         else this.#sets.delete(name);
       }
     }
     for (const change of changes) if (change.kind === 'vm') this.#checkMember(change, changes);
+  }
+
+  #checkSetRollback(set: VmSet, changes: readonly ObjectChange[]): void {
+    const rollsBack = changes.some(
+      ({ object: event }) =>
+        event?.kind === 'event' &&
+        event.about.name === set.name &&
+        ['RollbackRequested', 'UpdateFailed'].includes(event.reason),
+    );
+    const templateOf = (one: VmSet | undefined) => one && templateRevision(one, one.current)?.template;
+    if (rollsBack) this.#checkAccess(set.name, templateOf(this.#sets.get(set.name)), templateOf(set));
+  }
+
+  #checkAccess(name: string, before: VmSpec | undefined, after: VmSpec | undefined): void {
+    const [port] = this.#commandFormat < 9 ? [] : addedPorts(before, after);
+    if (port !== undefined) throw new Violation(SET_ACCESS, `${name} rolls back, and publishes port ${port} again`);
   }
 
   /** Tracks a changed VM, and checks it if it is a member that the entry has restarted, updated or rolled back. */
@@ -76,7 +109,10 @@ export class SetChecker {
     const last = object.revisions?.at(-1);
     if (last?.outcome === 'failed' && last.template !== undefined) this.#failed.add(`${memberOf.uid}/${last.template}`);
     this.#checkRestoreTarget(object);
-    if (hasEvent('RolledBack')) this.#checkRollback(before, object);
+    if (hasEvent('RolledBack')) {
+      this.#checkRollback(before, object);
+      this.#checkAccess(name, before?.spec, object.spec);
+    }
     if (hasEvent('UpdateRequested')) this.#checkUpdate(before, object);
   }
 
@@ -95,10 +131,11 @@ export class SetChecker {
    * Checks that a set with `onFailure: 'keep'` does not roll back a VM that has booted a newer build. Old programs must
    * not start on data that newer ones may have written.
    */
-  #checkRollback(before: Vm | undefined, { name, memberOf, revision }: Vm): void {
+  #checkRollback(before: Vm | undefined, { name, memberOf, revision, revisions = [] }: Vm): void {
     const booted = before?.status.bootedRunner;
     if ((memberOf && this.#sets.get(memberOf.set))?.onFailure !== 'keep' || booted === undefined) return;
-    if (booted !== revision?.runner)
+    // The revision itself has no runner yet if the VM keeps other ports than the restored build had.
+    if (booted !== revisions.find(({ generation }) => generation === revision?.restores)?.runner)
       throw new Violation(SET_GATE, `${name} has run a newer build, and rolls back unasked`);
   }
 

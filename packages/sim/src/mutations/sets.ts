@@ -17,6 +17,10 @@ export const SET_MUTATIONS: readonly Mutation[] = [
     find: 'STOP_DELAY_MS = 5_000',
     replace: 'STOP_DELAY_MS = 0',
   }),
+  bug('rollback-reopens-a-port', 'a rollback publishes a port that an update has removed', SERVICES, {
+    find: 'keepsAccess: lostForward,',
+    replace: '',
+  }),
   bug('set-name-for-all', 'the name of a set leads to all its members', SERVICES, {
     file: 'host/networks/names',
     find: 'backends(state, membersOf(state, set))',
