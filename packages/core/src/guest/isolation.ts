@@ -2,11 +2,18 @@
  * Derives the guest for the test of a backup from a user's own configuration. It keeps its MACs, disks and mount points,
  * so its system stays the same. But its links lead nowhere, and it writes only to its own directory.
  */
-import type { DriverVm } from '../ports/driver.ts';
+import type { Allocation } from '../model/vm/vm.ts';
+import type { AttachedVolume } from '../model/volume/volume.ts';
 import { nixString } from './nix-text.ts';
 
 /** Size in MiB of the empty image that replaces one without a size. */
 const EMPTY_IMAGE_MIB = 1024;
+
+/** The VM of a test. */
+interface TestVm {
+  readonly allocation: Allocation;
+  readonly volumes?: readonly AttachedVolume[];
+}
 
 /**
  * A Nix function from an evaluated guest, as `nixosSystem` returns it, to the isolated one.
@@ -17,7 +24,7 @@ const EMPTY_IMAGE_MIB = 1024;
  *   the configuration has spelled the original's directory in full, and it becomes that path.
  * - Forwarded ports, devices and the vsock id belong to the original.
  */
-export function isolatedGuest({ allocation: { cid }, volumes = [] }: Pick<DriverVm, 'allocation' | 'volumes'>): string {
+export function isolatedGuest({ allocation: { cid }, volumes = [] }: TestVm): string {
   const restored = volumes.flatMap(({ declared }) => (declared === undefined ? [] : nixString(declared.path)));
   return `guest: guest.extendModules {
       modules = [
