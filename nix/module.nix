@@ -33,6 +33,8 @@ let
   nixUser = "n3x-nix";
   nixHome = "/var/lib/${nixUser}";
 
+  usesSoftdog = cfg.settings.fence.kernel_watchdog != false;
+
   guestSources = import ./guest-sources.nix { inherit config lib options pkgs; };
 
   written = toml.generate "n3xd.toml" cfg.settings;
@@ -207,6 +209,21 @@ in
               "[::]:7443"
             ];
             description = "Addresses of the remote API, which is off without any. See `docs/guides/remote.md` of n3x.";
+          };
+          fence.kernel_watchdog = mkOption {
+            type = types.enum [
+              true
+              false
+              "auto"
+            ];
+            # A container has no kernel of its own, and watchdogd would get softdog in place of the hardware watchdog.
+            default =
+              if (config.boot.isContainer or false) || (config.services.watchdogd.enable or false) then false else "auto";
+            defaultText = lib.literalMD "`\"auto\"`, or `false` in a container and with `services.watchdogd`";
+            description = ''
+              Whether the kernel resets this host when a guest executes past its lease. If softdog cannot be used, `"auto"` gives
+              a warning, and `true` keeps the VMs that may fail over off this host. See `docs/guides/failover.md` of n3x.
+            '';
           };
           nix.user = mkOption {
             type = types.str;
@@ -455,15 +472,32 @@ in
       systemd.tmpfiles.settings."10-n3x"."${nixHome}/.gitconfig".L.argument = "/etc/n3x/gitconfig";
     })
 
-    (mkIf (cfg.settings.fence.kernel_watchdog or false) {
-      boot.kernelModules = [ "softdog" ];
+    { boot.kernelModules = optional usesSoftdog "softdog"; }
+    (mkIf usesSoftdog {
       # systemd would take the first watchdog, which is usually softdog, and only one program can have that.
-      services.udev.packages = [
+      services.udev.packages = lib.mkAfter [
         (pkgs.writeTextDir "lib/udev/rules.d/60-n3x-watchdog.rules" ''
           SUBSYSTEM=="watchdog", ATTR{identity}=="?*", ATTR{identity}!="Software Watchdog", SYMLINK+="watchdog-hardware"
         '')
       ];
-      systemd.settings.Manager.WatchdogDevice = mkSuggestion "/dev/watchdog-hardware";
+      # The driver for IPMI has only the old device, which udev does not list as a watchdog.
+      systemd.settings.Manager.WatchdogDevice = mkSuggestion (
+        if builtins.elem "ipmi_watchdog" config.boot.kernelModules then "/dev/watchdog" else "/dev/watchdog-hardware"
+      );
+      # A switch applies no new rule to existing devices. systemd would lose its hardware watchdog until the next boot.
+      systemd.services.n3x-watchdog-link = {
+        description = "Link to the hardware watchdog";
+        wantedBy = [ "multi-user.target" ];
+        after = [ "systemd-udevd.service" ];
+        serviceConfig = {
+          Type = "oneshot";
+          RemainAfterExit = true;
+          ExecStart = map (words: "-${config.systemd.package}/bin/udevadm ${words}") [
+            "control --reload"
+            "trigger --subsystem-match=watchdog"
+          ];
+        };
+      };
     })
 
     (mkIf cfg.restartAfterFailedBoot {

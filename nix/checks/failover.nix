@@ -36,5 +36,10 @@
         wait_until_whole()
         home = wait_for_vm(hosts)
         same(running_on(hosts), [home.name])
+
+    with subtest("the kernel resets a host whose n3xd and watchdogs stand still"):
+        home.succeed("systemctl kill --signal=STOP n3xd.service 'n3x-fence-*' 'n3x-resetter-*'")
+        home.wait_for_console_text("softdog: Initiating system reboot")
+        guest_boot(wait_for_vm(others(home)))
   '';
 }

@@ -28,9 +28,9 @@
     n2.succeed("rm /var/keys/n3x", "systemctl restart n3xd", "systemctl reload n3xd")
     n2.wait_until_succeeds("n3xctl host list | grep '^n1 *up'")
 
-    # The fencing watchdog works. Its files are in /run/n3x, which systemd must keep when n3xd stops.
+    # The fencing watchdog works, with softdog behind it. Its files are in /run/n3x, which systemd must keep when n3xd stops.
     for host in [n1, n2]:
-        host.wait_until_succeeds("n3xctl host show $(hostname) | grep '^Fence: *works'")
+        host.wait_until_succeeds("n3xctl host show $(hostname) | grep '^Fence: *works.*backed by the kernel'")
     n2.succeed("ls -d /run/n3x/fence-*", "systemctl stop n3xd", "test -d /run/n3x")
   '';
 }

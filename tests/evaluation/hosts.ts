@@ -18,7 +18,6 @@ const FULL = `microvm.nixosModules.host {
     netboot = { enable = true; interface = "eno1"; systems = [ "x86_64-linux" "aarch64-linux" ]; };
     joinTokenFile = "/run/secrets/n3x-token";
     restartAfterFailedBoot = true;
-    settings.fence.kernel_watchdog = true;
     settings.network.storage = "eno2";
     settings.fleetlock.listen = "[::]:7430";
     pools = {
@@ -88,6 +87,7 @@ export function hostItems(): Item[] {
       run: async (nix) => {
         const asked = `{
           proxy = config.systemd.services.n3xd.environment.https_proxy;
+          kernelWatchdog = config.services.n3x.settings.fence.kernel_watchdog;
           hasSoftdog = builtins.elem "softdog" config.boot.kernelModules;
           device = config.systemd.settings.Manager.WatchdogDevice;
           ranges = config.networking.firewall.allowedTCPPortRanges;
@@ -96,6 +96,7 @@ export function hostItems(): Item[] {
         }`;
         const expected = {
           proxy: PROXY,
+          kernelWatchdog: 'auto',
           hasSoftdog: true,
           device: '/dev/watchdog-hardware',
           ranges: [],

@@ -89,6 +89,7 @@ let
       boot = lib.mkOption {
         type = lib.types.submodule {
           freeformType = lib.types.attrsOf lib.types.anything;
+          options.kernelModules = list;
           options.initrd = {
             systemd.enable = lib.mkOption { default = true; };
             extraUdevRulesCommands = lines;
@@ -160,6 +161,8 @@ in
   rolloutUnit = config.systemd.services.n3x-rollout-boot or null;
   inherit (config.services) drbd;
   extraModules = config.boot.extraModulePackages or [ ];
+  inherit (config.boot) kernelModules;
+  watchdogDevice = config.systemd.settings.Manager.WatchdogDevice or null;
   udev = config.services.udev.packages;
   lvmConfig = config.environment.etc."lvm/lvm.conf".text or null;
   initrdUdev = config.boot.initrd.services.udev.packages or [ ];

@@ -126,8 +126,11 @@ export interface AgentConfig {
     readonly requestsPerSecond: number;
   };
   readonly remote: RemoteConfig;
-  /** With `kernelWatchdog`, the kernel resets this host when a guest executes past its lease. */
-  readonly fence: { readonly kernelWatchdog: boolean };
+  /**
+   * With `kernelWatchdog`, the kernel resets this host when a guest executes past its lease. With `auto`, fenced VMs
+   * also run where the kernel cannot.
+   */
+  readonly fence: { readonly kernelWatchdog: boolean | 'auto' };
   /** The server for machines that ask before they reboot. Null when it is off. */
   readonly fleetlock: FleetlockConfig | null;
   /** Null unless this host is a boot server. */

@@ -221,7 +221,9 @@ export const fileSchema = z.strictObject({
       ipxe: path.default('/usr/lib/ipxe'),
     })
     .prefault({}),
-  fence: z.strictObject({ kernel_watchdog: z.boolean().default(false) }).prefault({}),
+  fence: z
+    .strictObject({ kernel_watchdog: z.literal([true, false, 'auto'], 'must be true, false or "auto"').default(false) })
+    .prefault({}),
   fleetlock: z
     .strictObject({
       listen: socketAddress(7430).optional(),

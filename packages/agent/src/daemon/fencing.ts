@@ -50,7 +50,8 @@ export class Fencing {
   readonly #journal: JournalPort;
   readonly #onArmed: (deadlineMs: number, outcome: FenceOutcome) => void;
   readonly #formerWatchdogs: FormerWatchdogs;
-  readonly #usesKernelWatchdog: boolean;
+  readonly #usesKernelWatchdog: boolean | 'auto';
+  #kernelProblem: string | undefined;
   #fence: HostFence;
   #lateFreeze: HostFacts['lateFreeze'];
   #onFacts: (() => void) | undefined;
@@ -84,6 +85,12 @@ export class Fencing {
       mechanism: this.#createWatchdog(directory),
       usesKernel: this.#usesKernelWatchdog,
       onArmed: this.#onArmed,
+      onKernel: (problem) => {
+        if (problem === this.#kernelProblem) return;
+        if (problem !== undefined) journal.log('warn', 'fence.unbacked', { problem });
+        this.#kernelProblem = problem;
+        this.#onFacts?.();
+      },
       onLate: ({ vm, lateMs }) => {
         const known = this.#lateFreeze;
         // A later report about the same incident must not hide a worse one.
@@ -108,10 +115,12 @@ export class Fencing {
   }
 
   /** What the cluster should know of late freezes, and of the kernel's watchdog. */
-  get facts(): Pick<HostFacts, 'lateFreeze' | 'resetSeconds'> {
+  get facts(): Pick<HostFacts, 'lateFreeze' | 'resetSeconds' | 'kernelWatchdogProblem'> {
     return {
       ...(this.#lateFreeze !== undefined && { lateFreeze: this.#lateFreeze }),
-      ...(this.#usesKernelWatchdog && { resetSeconds: RESET_SECONDS }),
+      // The leader also waits while the kernel's watchdog has a problem, because that may end at any renewal.
+      ...(this.#usesKernelWatchdog !== false && { resetSeconds: RESET_SECONDS }),
+      ...(this.#kernelProblem !== undefined && { kernelWatchdogProblem: this.#kernelProblem }),
     };
   }
 

@@ -21,8 +21,10 @@ export interface HostFenceOptions {
   readonly directory: FenceDirectory;
   /** The watchdog itself: a plain process or a systemd service. */
   readonly mechanism: FencingWatchdog;
-  /** Whether the kernel's watchdog backs the mechanism up. */
-  readonly usesKernel?: boolean;
+  /** Whether the kernel's watchdog backs the mechanism up. With `auto`, an order succeeds without it too. */
+  readonly usesKernel?: boolean | 'auto';
+  /** With `auto`: called after each order, with the reason why the kernel does not back it up, if it does not. */
+  readonly onKernel?: (problem: string | undefined) => void;
   /** Called once per order, in the same order. */
   readonly onArmed: (deadlineMs: number, outcome: FenceOutcome) => void;
   /** The fencing watchdog fired, because `deadlineMs` on the boot clock had passed. `hasHit`: it froze or killed a VM. */
@@ -108,7 +110,11 @@ export class HostFence implements FencePort {
   }
 
   async #armKernel(deadlineMs: number): Promise<void> {
-    await (this.#options.usesKernel === true ? this.#kernel.arm(deadlineMs) : this.#kernel.disarm());
+    const { usesKernel, onKernel } = this.#options;
+    if (usesKernel === 'auto') {
+      const problem = await this.#kernel.armIfPossible(deadlineMs);
+      onKernel?.(problem?.slice(0, MAX_MESSAGE_LENGTH));
+    } else await (usesKernel === true ? this.#kernel.arm(deadlineMs) : this.#kernel.disarm());
   }
 
   async #reportLate(): Promise<void> {

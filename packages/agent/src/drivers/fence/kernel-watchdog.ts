@@ -4,10 +4,11 @@
  */
 import { constants } from 'node:fs';
 import { basename } from 'node:path';
-import { RESET_SECONDS } from '@n3x/core/model/host/kernel-watchdog';
+import { describeError } from '@n3x/core/base/errors';
+import { RESET_ALLOWANCE_MS } from '@n3x/core/model/host/kernel-watchdog';
 import { NO_DEADLINE_MS } from '@n3x/core/ports/fence';
 import { bootMs } from '../../base/boot-clock.ts';
-import { open, readdir } from '../../base/disk.ts';
+import { access, open, readdir } from '../../base/disk.ts';
 import { childEnvironment, exec, execDetached, signalGroup } from '../../base/exec.ts';
 import { readIfThere, unlessMissing } from '../../base/files.ts';
 import { readProcess } from '../../base/process-identity.ts';
@@ -24,6 +25,8 @@ const DEVICES = '/sys/class/watchdog';
 const START_TIMEOUT_MS = 5_000;
 const EXIT_TIMEOUT_MS = 1_000;
 const POLL_MS = 20;
+/** Time in ms before an optional watchdog that has failed is tried again. An attempt may delay a lease. */
+const RETRY_MS = 60_000;
 const DEVICE_TAKEN_HINT = 'if that is systemd, set its WatchdogDevice to a hardware watchdog';
 const NEVER_ABORTED = new AbortController().signal;
 
@@ -44,12 +47,15 @@ async function findSoftdog(): Promise<string> {
   );
 }
 
-/** Like {@link findSoftdog}, but it also rejects if another program has the device. */
-export async function checkSoftdog(directory: FenceDirectory): Promise<string> {
+/**
+ * Like {@link findSoftdog}, but it also rejects if another program has the device, or if it is missing, as in a
+ * container. A resetter that is just starting has not written its file yet, and gets `waitMs` for that.
+ */
+export async function checkSoftdog(directory: FenceDirectory, waitMs = START_TIMEOUT_MS): Promise<string> {
   const device = await findSoftdog();
+  await access(device, constants.W_OK);
   const state = `${DEVICES}/${basename(device)}/state`;
-  // A resetter that is just starting has not written its file yet.
-  const limitMs = performance.now() + START_TIMEOUT_MS;
+  const limitMs = performance.now() + waitMs;
   while ((await readIfThere(state))?.trim() === 'active' && !(await directory.has('resetter'))) {
     if (performance.now() >= limitMs)
       throw new Error(`fence.kernel_watchdog needs ${device}, which another program has: ${DEVICE_TAKEN_HINT}`);
@@ -64,6 +70,8 @@ export class KernelWatchdog {
   readonly #kind: FencingWatchdog['kind'];
   /** The last deadline that a resetter has got from this n3xd. */
   #deadlineMs = Number.NEGATIVE_INFINITY;
+  /** The last failure of {@link armIfPossible}, and its monotonic time. */
+  #failure: { readonly message: string; readonly atMs: number } | undefined;
 
   constructor(directory: FenceDirectory, kind: FencingWatchdog['kind']) {
     this.#directory = directory;
@@ -80,6 +88,27 @@ export class KernelWatchdog {
     const canExtend = deadlineMs >= this.#deadlineMs && bootMs() < this.#deadlineMs;
     if (!canExtend || (await this.#state()) !== 'awake') await this.#replace(deadlineMs);
     this.#deadlineMs = deadlineMs;
+  }
+
+  /** Like {@link arm}, but it returns why the timer could not be set. The timer is then stopped. */
+  async armIfPossible(deadlineMs: number): Promise<string | undefined> {
+    if (deadlineMs === NO_DEADLINE_MS) {
+      await this.disarm();
+      return undefined;
+    }
+    // A resetter may have come up after its attempt was given up, and then needs care like any other.
+    const hasResetter = await this.#directory.has('resetter');
+    if (!hasResetter && performance.now() < (this.#failure?.atMs ?? -RETRY_MS) + RETRY_MS)
+      return this.#failure?.message;
+    try {
+      if (!hasResetter) await checkSoftdog(this.#directory, 0);
+      await this.arm(deadlineMs);
+      this.#failure = undefined;
+    } catch (error) {
+      this.#failure = { message: describeError(error), atMs: performance.now() };
+      await this.disarm();
+    }
+    return this.#failure?.message;
   }
 
   /** Whether the timer runs without a resetter. The kernel would then reset the host, even if all guests have stopped. */
@@ -139,15 +168,13 @@ export class KernelWatchdog {
   }
 
   async #start(device: string, deadlineMs: number): Promise<void> {
-    // How long a guest may execute past its time, in hundredths of a second. The reset follows within two more seconds.
-    const allowance = (RESET_SECONDS - 2) * 100;
     const words = [
       RESETTER,
       this.#directory.path,
       hundredths(deadlineMs),
       ...SYSTEM_CALLS.split(' '),
       device,
-      allowance,
+      hundredths(RESET_ALLOWANCE_MS),
     ];
     const quoted = words.map((word) => `'${String(word).replaceAll("'", "'\\''")}'`);
     const script = `set -- ${quoted.join(' ')}\n${START_COMMAND}\n`;

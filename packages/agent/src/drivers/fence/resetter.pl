@@ -3,13 +3,14 @@
 #
 # Even a look into /proc can stall while the host swaps. So it does not check that a VM is frozen, but freezes it once more.
 #
-# Its last arguments are DEVICE ALLOWANCE: the reset comes within two seconds after ALLOWANCE past a guest's time.
+# Its last arguments are DEVICE ALLOWANCE: the reset comes within 1.25 s after ALLOWANCE past a guest's time.
 # It ends when the deadline has passed and no guest executes, or at SIGTERM. Both stop the timer.
 # The kernel's side is in Documentation/watchdog/watchdog-api.rst of Linux.
 my ($path, $allowance) = @ARGV;
 my $WDIOC_SETTIMEOUT = 0xc0045706;
-# In seconds: softdog's maximum, its default, and the minimum for a guest that is overdue without notice.
-my ($LONGEST, $USUAL, $SHORTEST) = (65535, 60, 5);
+# In seconds: softdog's maximum, its default, and the minimum for a guest that is overdue without notice. That one must
+# not exceed ALLOWANCE.
+my ($LONGEST, $USUAL, $SHORTEST) = (65535, 60, 3);
 # The head start of the fencing watchdog.
 my $DELAY = 100;
 # The bits of SIGKILL and SIGSTOP in the masks of proc_pid_status(5), and PF_EXITING in the flags of proc_pid_stat(5).
@@ -58,7 +59,7 @@ sub set_timer { ioctl($_[0], $WDIOC_SETTIMEOUT, my $value = pack('i', $_[1])) }
 
 # Freezes the VMs that are due, and reports `NAME PID` for each. Returns the time at which the next guest must have stopped, or
 # nothing if all have.
-my (%grace, %done);
+my (%grace, %done, %stopped);
 sub enforce {
   my ($now, @vms) = @_;
   my ($next, $said);
@@ -71,6 +72,8 @@ sub enforce {
       freeze($pid, @threads);
       $said .= "$vm $pid " . ($now - $due) . "\n";
     }
+    # Only the fencing watchdog kills. On a busy host that may take longer than the allowance, so stop the process meanwhile.
+    kill 'STOP', $pid if !@threads && $now >= $due + $DELAY && !$stopped{$pid}++;
     $next = $due if !$done{$pid} && $due < ($next // $due + 1);
   }
   # A VM may be starting.
@@ -86,7 +89,7 @@ sub keeper {
   while (!$is_ending) {
     for (lines($orders, $SLICE)) {
       my ($kind, @words) = split;
-      if ($kind eq 'deadline') { ($deadline, %grace, %done) = $words[0]; next }
+      if ($kind eq 'deadline') { ($deadline, %grace, %done, %stopped) = $words[0]; next }
       @vms = map { [split /:/] } @words;
       $device //= open_device();
     }

@@ -30,16 +30,15 @@ export interface FenceTrial {
 
 /**
  * Sets a distant deadline, then a near one, and waits until the watchdog has fired and killed a test process. With
- * `usesKernel`, it also checks that the kernel's watchdog is available.
+ * `usesKernel`, it also checks that the kernel's watchdog is available. With `auto`, the test passes without it.
  */
 export async function tryFence(
   directory: FenceDirectory,
   createWatchdog: (directory: FenceDirectory) => FencingWatchdog,
-  usesKernel = false,
+  usesKernel: boolean | 'auto' = false,
 ): Promise<FenceTrial> {
   try {
-    // Only check the device. Letting the kernel's watchdog fire would reset the host.
-    const backing = usesKernel ? `, backed by the kernel's watchdog ${await checkSoftdog(directory)}` : '';
+    const backing = usesKernel === false ? '' : await backingText(directory, usesKernel === true);
     const trial = await directory.trial();
     const mechanism = createWatchdog(trial);
     try {
@@ -58,6 +57,16 @@ export async function tryFence(
     }
   } catch (error) {
     return { works: false, message: describeError(error).slice(0, MAX_MESSAGE_LENGTH) };
+  }
+}
+
+/** Only checks the device. Letting the kernel's watchdog fire would reset the host. */
+async function backingText(directory: FenceDirectory, isRequired: boolean): Promise<string> {
+  try {
+    return `, backed by the kernel's watchdog ${await checkSoftdog(directory)}`;
+  } catch (error) {
+    if (isRequired) throw error;
+    return ", without the kernel's watchdog";
   }
 }
 

@@ -159,6 +159,10 @@ function* hostWarnings(host: Host): Generator<Warning> {
   if (facts?.fence?.works === false) {
     yield warning(host, 'fence', 'FenceFailing', `its fencing watchdog fails: ${facts.fence.message}`);
   }
+  if (facts?.kernelWatchdogProblem !== undefined) {
+    const message = `its kernel would not reset it if a guest outlived its lease: ${facts.kernelWatchdogProblem}`;
+    yield warning(host, 'kernel-watchdog', 'NoKernelWatchdog', message);
+  }
   const unrecorded = unrecordedProblem(host);
   if (unrecorded !== undefined) yield warning(host, 'unrecorded', 'NewerOnDisk', unrecorded);
   const inMemory = inMemoryProblem(host);

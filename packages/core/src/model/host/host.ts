@@ -63,6 +63,8 @@ export const hostFactsSchema = z.strictObject({
    * `kernel-watchdog.ts`.
    */
   resetSeconds: since(8, 'omit', z.int().min(1).max(600).optional()),
+  /** Why the host runs fenced VMs without the kernel's watchdog, although it should use that where it can. */
+  kernelWatchdogProblem: since(9, 'omit', z.string().max(256).optional()),
   /**
    * The last VM that was frozen late, by how many ms, and when by the wall clock. Absent if the host's n3xd knows of
    * none.

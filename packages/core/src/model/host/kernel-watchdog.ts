@@ -7,10 +7,16 @@ import type { Host } from './host.ts';
 import { leaseTimingOf } from './lease-timing.ts';
 
 /**
- * Maximum seconds from the time at which a guest should have stopped to the reset. The fencing watchdog has that long
- * to act first.
+ * Time in ms after which a guest that should have stopped gets its host reset. The resetter stops the guest after one
+ * second, and needs up to 1.25 s more to see that. The rest is a margin, because a needless reset ends all VMs.
  */
-export const RESET_SECONDS = 11;
+export const RESET_ALLOWANCE_MS = 3_500;
+
+/**
+ * Maximum seconds from the time at which a guest should have stopped to the reset. The kernel's timer counts whole
+ * seconds, and starts again if the resetter is killed. That adds up to 1.25 s to {@link RESET_ALLOWANCE_MS}.
+ */
+export const RESET_SECONDS = 5;
 
 /**
  * Returns the time in ms that the leader waits for a host's reset, after all leases and grace periods. 0 if the host

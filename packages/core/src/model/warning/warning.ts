@@ -15,6 +15,7 @@ export const WARNING_CODES = {
   DrainStuck: 'warning',
   DrainExpired: 'warning',
   FenceFailing: 'warning',
+  NoKernelWatchdog: 'warning',
   ProbeFailing: 'warning',
   FirewallBlocks: 'warning',
   VlanBlocked: 'warning',

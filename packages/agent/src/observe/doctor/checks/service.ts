@@ -96,9 +96,12 @@ const restartLoop: Check = async (survey) => {
 const fence: Check = ({ host, subject }) => {
   const lastTest = host?.facts?.fence;
   if (lastTest === undefined) return [];
+  const unbacked = host?.facts?.kernelWatchdogProblem;
+  if (lastTest.works && unbacked !== undefined)
+    return [warn(`the fencing watchdog works, but the kernel does not back it up: ${unbacked}`, 'modprobe softdog')];
   if (lastTest.works) return [ok('the fencing watchdog works')];
   const message = `host ${subject.config.name} gets no VMs that may fail over, and cannot resume frozen ones: ${lastTest.message}`;
-  return [bad(message, subject.config.fence.kernelWatchdog ? 'modprobe softdog' : 'systemctl restart n3xd')];
+  return [bad(message, subject.config.fence.kernelWatchdog === true ? 'modprobe softdog' : 'systemctl restart n3xd')];
 };
 
 const certificate: Check = async ({ subject }) => {
