@@ -63,6 +63,7 @@ let
 
   # Opens ports on one interface of `hostNetwork`, or on all if it has no such interface.
   names = if cfg.hostNetwork == null then { } else (import ./host-network cfg.hostNetwork).names or { };
+  savedTables = "${dirOf (cfg.settings.api.socket or "/run/n3x/n3xd.sock")}/tables";
   hasFirewalld = config.services.firewalld.enable or false;
   openOn = role: ports: {
     networking.firewall = mkIf cfg.openFirewall (mkMerge [
@@ -443,6 +444,15 @@ in
       '';
       # Only counts with `filterForward`.
       networking.firewall.extraForwardRules = ''iifname "n3-br*" accept'';
+    })
+    # `flushRuleset` removes n3xd's tables too. These lines follow the flush, in the same transaction.
+    (mkIf (config.networking.nftables.enable && config.networking.nftables.flushRuleset) {
+      networking.nftables.extraDeletions = ''include "${savedTables}/*.nft"'';
+      # The table for user networking names control groups. If one is gone, it fails, and must not fail the firewall. So
+      # the transaction has only a stricter stand-in.
+      systemd.services.nftables.serviceConfig = lib.genAttrs [ "ExecStart" "ExecReload" ] (
+        _: lib.mkAfter [ "-${pkgs.nftables}/bin/nft 'include \"${savedTables}/*.exact\"'" ]
+      );
     })
     (mkIf (!config.networking.nftables.enable && !hasFirewalld) {
       networking.firewall.extraCommands = ''

@@ -116,7 +116,8 @@ function sayWhatNext(login: string): void {
   npx n3xctl events -f
   npx n3xctl --help
 Logs of the daemons: ${join('.n3x', 'n1', 'n3xd.log')} and so on. Ctrl-C ends everything
-and deletes the cluster, with its VMs and their data.
+and deletes the cluster, with its VMs and their data. This trial cluster changes no firewall, so
+its guests reach the services on this machine's loopback. On a real host, they do not.
 
 Log into the guest:
   npx n3xctl ${login}

@@ -101,6 +101,7 @@ if [ -n "${N3X_SETUP:-}" ] && [ "$(id -u)" = 0 ]; then
   have systemd-nspawn || need 'systemd-nspawn' systemd-container
   have ip || [ -x /usr/sbin/ip ] || need 'ip' iproute2
   have nft || need 'nftables' nftables
+  have dig || need 'dig' bind9-dnsutils
   have dnsmasq || need 'dnsmasq' dnsmasq-base
   have qemu-ga || need 'qemu-ga' qemu-guest-agent
   have mkfs.xfs || need 'xfsprogs' xfsprogs

@@ -161,6 +161,7 @@ for device in /sys/class/net/*; do
     # QEMU's user network always has these addresses.
     ip addr add 10.0.2.15/24 dev "$device"
     ip route add default via 10.0.2.2
+    echo "nameserver 10.0.2.3" >>/etc/resolv.conf
     user_net=done
   else
     udhcpc -i "$device" -s /dhcp -b -q >/dev/null 2>&1 &

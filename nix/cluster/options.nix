@@ -502,6 +502,10 @@
       };
       description = "with `flake`: reserve addresses of these networks";
     };
+    hostAccess = {
+      type = "bool";
+      description = "let it act as its host: reach the loopback, the storage network and n3x's ports";
+    };
     zone = {
       type = "string";
       description = "run only in this zone; short for `require` zone=ZONE";
@@ -1070,6 +1074,10 @@
         };
       };
       description = "with `flake`: reserve addresses of these networks";
+    };
+    hostAccess = {
+      type = "bool";
+      description = "let it act as its host: reach the loopback, the storage network and n3x's ports";
     };
     zone = {
       type = "string";

@@ -35,6 +35,8 @@ export class Daemon {
         '': { name, data_dir: this.#file('data') },
         listen: { addresses: [`/ip4/127.0.0.1/tcp/${port}`] },
         api: { socket: this.socket },
+        // The machine's firewall stays as it is: see `confinement`.
+        network: { filter_user_networking: false },
         microvm: { state_dir: state, gcroots_dir: this.#file('gcroots'), supervisor: 'direct' },
         // The tiny guest replaces nixpkgs and microvm.nix, so that nothing is downloaded.
         nix: { nixpkgs: guest, microvm: guest, extra_config: nixConfig() },
@@ -122,7 +124,7 @@ function nixConfig(): string {
 
 type Table = Readonly<Record<string, string | boolean | readonly string[]>>;
 
-/** Tables of strings as TOML. JSON strings are also valid in TOML. */
+/** Tables as TOML. Their values have the same form in JSON. */
 function toml(tables: Readonly<Record<string, Table>>): string {
   return Object.entries(tables)
     .map(([name, table]) => {

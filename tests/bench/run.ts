@@ -26,6 +26,7 @@ import { benchFlake } from './flake.ts';
 import { benchFleet } from './fleet/recovery.ts';
 import { benchFleetRollout } from './fleet/rollout.ts';
 import { benchForecasts } from './forecasts.ts';
+import { benchGuestLimits } from './guest-limits.ts';
 import { benchGuests } from './guests.ts';
 import { benchHistory } from './history.ts';
 import { benchIdle } from './idle.ts';
@@ -98,6 +99,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   metrics: benchMetrics,
   names: benchNames,
   networks: benchNetworks,
+  limits: benchGuestLimits,
   placement: benchPlacement,
   placing: benchPlacing,
   pools: benchPoolMoves,

@@ -59,6 +59,11 @@ export const SECTIONS = {
     title: 'Networks of VMs',
     about: 'Guests are network namespaces. "By hand" is the same bridge and VXLAN without a firewall. Medians of 15.',
   },
+  limits: {
+    title: 'Rules that keep guests from their host',
+    about:
+      'TCP from a guest to a machine on the LAN, with and without these rules. The guest on a VXLAN is a network namespace. That with user networking is an emulated QEMU. Each ratio is the median of 31 pairs of one second.',
+  },
   memory: {
     title: 'Memory',
     about:

@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync } from 'node:fs';
+import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -28,6 +28,7 @@ const ROOT = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
 /** This build's n3xd. */
 export const N3XD = join(ROOT, 'packages/agent/bin/n3xd.mjs');
 export const N3XCTL = join(ROOT, 'packages/cli/bin/n3xctl.mjs');
+const UNFILTERED = 'network.filter_user_networking = false\n';
 /** The flake of a guest that runs on any machine. */
 export const GUEST = join(ROOT, 'examples/tiny-guest');
 
@@ -167,6 +168,11 @@ format = "json"
 
   /** Starts it without waiting. */
   spawn(): void {
+    if (process.getuid?.() !== 0) {
+      // Only root can load firewall rules. Released builds do not know the key.
+      const rest = readFileSync(this.config, 'utf8').replace(UNFILTERED, '');
+      writeFileSync(this.config, this.program === N3XD ? UNFILTERED + rest : rest);
+    }
     // Write directly to the file, so that the whole output is there after the end.
     const log = openSync(join(this.directory, 'n3xd.log'), 'a');
     const [command = '', ...args] = [

@@ -57,7 +57,8 @@ export class Lab {
     await writeFile(module, `{ microvm.kernelParams = [ "tiny.count=10.0.2.2:${this.watch.port}" ]; }\n`);
     for (let i = 1; i <= count; i++) {
       const name = `vm${i}`;
-      const guest = ['--memory', '160M', '--net', 'user', '--module', module, '--stop-timeout', '2s'];
+      // The watcher listens on the machine's loopback.
+      const guest = ['--memory', '160M', '--net', 'user', '--host-access', '--module', module, '--stop-timeout', '2s'];
       const ready = ['--ready', 'console:n3x-guest-ready', '--ready-timeout', '200s'];
       await this.cluster.host(0).json(['vm', 'create', name, ...guest, ...ready]);
       this.vms.push(name);

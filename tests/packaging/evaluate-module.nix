@@ -127,6 +127,8 @@ let
         proxy.envVars = lib.mkOption { default = proxy; };
         useNetworkd = lib.mkEnableOption "networkd";
         nftables.enable = lib.mkEnableOption "nftables";
+        nftables.flushRuleset = lib.mkOption { default = true; };
+        nftables.extraDeletions = lines;
       };
     };
     config = {
@@ -170,7 +172,8 @@ in
   systemSlice = config.systemd.slices.system.sliceConfig or null;
   kernelParams = config.boot.kernelParams or [ ];
   ports = lib.sort lib.lessThan config.networking.firewall.allowedTCPPorts;
-  inherit (config.networking) useNetworkd;
+  inherit (config.networking) useNetworkd nftables;
+  nftablesUnit = config.systemd.services.nftables.serviceConfig or null;
   networkd = config.systemd.network or null;
   firewall = config.networking.firewall or { };
   groups = builtins.attrNames (config.users.groups or { });

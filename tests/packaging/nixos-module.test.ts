@@ -66,7 +66,9 @@ t.test('the module', async (t) => {
   t.same(watchdog(withIpmi), ['auto', true, '/dev/watchdog']);
 
   t.match(plain, { firewall: { interfaces: { 'n3-br+': { allowedUDPPorts: [53, 67] } } } });
-  const { firewall } = module('{ enable = true; openFirewall = true; }', 'nftables = true;');
+  const { firewall, nftables, nftablesUnit } = module('{ enable = true; openFirewall = true; }', 'nftables = true;');
+  t.match(nftables, { extraDeletions: /^include "\/run\/n3x\/tables\/\*\.nft"$/ }, 'a flush keeps the tables of n3xd');
+  t.match(nftablesUnit, { ExecReload: [/^-\S+\/nft 'include "\/run\/n3x\/tables\/\*\.exact"'$/] });
   t.match(firewall, { allowedUDPPorts: [7420, 7421], extraInputRules: /iifname "n3-br\*" udp dport 67 accept/ });
 
   const withPool = (keys: string, more = '') =>

@@ -35,7 +35,7 @@ interface Equipment {
 const FOR_NETWORKS: Equipment = {
   programs: 'ip bridge tc nft arping dnsmasq',
   modules: `veth bridge ifb sch_netem sch_tbf sch_ingress cls_u32 act_mirred nft_fwd_netdev 8021q bonding nft_chain_nat
-    nft_masq nft_ct nft_limit nft_fib_inet nft_meta_bridge`,
+    nft_masq nft_nat nft_socket nft_reject_inet nft_ct nft_limit nft_fib_inet nft_meta_bridge`,
 };
 
 /** It runs one script at a time. */

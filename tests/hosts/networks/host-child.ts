@@ -10,6 +10,7 @@ const driver = new NetworkDriver({
   // The other end of a tap would be a program.
   guestKinds: ['veth'],
   trunk: 'eth0',
+  links: JSON.parse(process.argv[5] ?? ''),
   directory: process.argv[3] ?? '',
   journal: { log: () => undefined },
   onObserved: (networks, facts) => process.send?.({ networks, facts }),

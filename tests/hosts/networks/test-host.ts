@@ -2,9 +2,10 @@
 
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { on, once } from 'node:events';
-import { chmod, mkdtemp, rm } from 'node:fs/promises';
+import { chmod, mkdtemp, readlink, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import type { LinkSettings } from '@n3x/agent/drivers/network/surroundings';
 import type {
   GuestLink,
   HostNetwork,
@@ -21,7 +22,7 @@ const PATIENCE_MS = 60_000;
 const INSIDE = '--in-its-own-network';
 
 /** A network namespace, which ends with its process. */
-class Place {
+export class Place {
   readonly process: ChildProcess;
 
   constructor(process: ChildProcess) {
@@ -30,6 +31,25 @@ class Place {
 
   get pid(): string {
     return String(this.process.pid);
+  }
+
+  /** A machine without n3x, whose `eth0` is the other end of the link `port` in the network of this process. */
+  static async behind(port: string): Promise<Place> {
+    const place = new Place(spawn('unshare', ['--net', 'sleep', 'infinity'], { stdio: 'ignore' }));
+    const own = await readlink('/proc/self/ns/net');
+    await until(
+      'it has its own network',
+      PATIENCE_MS,
+      async () => (await readlink(`/proc/${place.pid}/ns/net`)) !== own,
+    );
+    await switched('link', 'add', port, 'up', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', place.pid);
+    await place.ip('link set lo up', 'link set eth0 up');
+    return place;
+  }
+
+  /** Runs commands of `ip` there. */
+  async ip(...commands: string[]): Promise<void> {
+    for (const command of commands) await this.must('ip', ...command.split(' '));
   }
 
   /** Runs a program there, and gives what it printed. */
@@ -97,7 +117,7 @@ export class TestGuest extends Place {
 /** A host with the driver. */
 export class TestHost extends Place {
   readonly address: string;
-  readonly #directory: string;
+  readonly directory: string;
   readonly #guests: TestGuest[] = [];
   #seen: readonly ObservedNetwork[] = [];
   #facts: NetworkFacts = {};
@@ -105,7 +125,7 @@ export class TestHost extends Place {
   private constructor(process: ChildProcess, address: string, directory: string) {
     super(process);
     this.address = address;
-    this.#directory = directory;
+    this.directory = directory;
     process.on('message', (message: { networks?: readonly ObservedNetwork[]; facts: NetworkFacts }) => {
       if (message.networks === undefined) return;
       this.#seen = message.networks;
@@ -114,12 +134,16 @@ export class TestHost extends Place {
   }
 
   /** A host whose cable ends at a switch in this process's own network. Its driver looks at everything every `syncMs`. */
-  static async start(number: number, syncMs = 1_000): Promise<TestHost> {
+  static async start(
+    number: number,
+    syncMs = 1_000,
+    links: LinkSettings = { cluster: null, storage: null },
+  ): Promise<TestHost> {
     const child = join(import.meta.dirname, 'host-child.ts');
     const directory = await mkdtemp('/run/n3x-networks-');
     // The name server is another user.
     await chmod(directory, 0o755);
-    const process = fork(child, [`host-${number}`, directory, String(syncMs)], {
+    const process = fork(child, [`host-${number}`, directory, String(syncMs), JSON.stringify(links)], {
       execPath: '/usr/bin/env',
       execArgv: ['unshare', '--net', globalThis.process.execPath, '--no-warnings'],
     });
@@ -169,8 +193,16 @@ export class TestHost extends Place {
   }
 
   /** Starts a guest. Its tap is new, as after each start of a VM. */
-  async guest(number: number, addresses: readonly string[], gateway: string): Promise<TestGuest> {
-    const link = { vm: `vm${number}`, tap: `n3-t${number}x0`, mac: `02:00:00:00:00:0${number}`, addresses };
+  guest(number: number, addresses: readonly string[], gateway: string): Promise<TestGuest> {
+    return this.guestOn(
+      { vm: `vm${number}`, tap: `n3-t${number}x0`, mac: `02:00:00:00:00:0${number}`, addresses },
+      gateway,
+    );
+  }
+
+  /** Starts the guest of a link. */
+  async guestOn(link: GuestLink, gateway: string): Promise<TestGuest> {
+    const { addresses } = link;
     const process = spawn('unshare', ['--net', 'sleep', 'infinity'], { stdio: 'ignore' });
     const guest = new TestGuest(process, link);
     await until('the guest has its own network', PATIENCE_MS, async () => {
@@ -207,7 +239,7 @@ export class TestHost extends Place {
     await this.run('pkill', '--ns', this.pid, '--nslist', 'net', 'dnsmasq');
     for (const guest of this.#guests) guest.end();
     this.end();
-    await rm(this.#directory, { recursive: true, force: true });
+    await rm(this.directory, { recursive: true, force: true });
   }
 }
 

@@ -117,6 +117,8 @@ export interface AgentConfig {
     /** IP address or interface for copies of volumes. Null when they use the cluster's connections. */
     readonly storage: string | null;
     readonly storagePort: number;
+    /** False lets guests with user networking act as this host, so that they start without a firewall. */
+    readonly filterUserNetworking: boolean;
   };
   readonly api: {
     readonly socket: string;
@@ -243,6 +245,7 @@ export function toAgentConfig(
       cluster: values.network.cluster ?? null,
       storage: values.network.storage ?? null,
       storagePort: values.network.storage_port,
+      filterUserNetworking: values.network.filter_user_networking,
     },
     api: {
       socket: absolute(values.api.socket),

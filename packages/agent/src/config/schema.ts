@@ -180,6 +180,7 @@ export const fileSchema = z.strictObject({
         .optional(),
       storage: addressOrLink.optional(),
       storage_port: z.int().min(1).max(65_535).default(7422),
+      filter_user_networking: z.boolean().default(true),
     })
     .refine(({ cluster, storage }) => storage === undefined || storage !== cluster, {
       path: ['storage'],

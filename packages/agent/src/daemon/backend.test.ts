@@ -11,7 +11,7 @@ t.test('a VM that its host does not have is not found, and no bug', async (t) =>
     config: {
       api: { socket: '/run/n3x/api.sock' },
       shareRoots: [],
-      network: { trunk: null, cluster: null, storage: null, storagePort: 7422 },
+      network: { trunk: null, cluster: null, storage: null, storagePort: 7422, filterUserNetworking: true },
       name: 'n1',
       pools: [],
       raft: { reads: 'quorum' },

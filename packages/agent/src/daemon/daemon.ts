@@ -24,6 +24,7 @@ import { Pace } from '../base/pace.ts';
 import { N3X_VERSION } from '../base/version.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { applyReload, type LoadedConfig, loadConfig, planReload, withMemberName } from '../config/load.ts';
+import { configuredPorts } from '../config/ports.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { isShuttingDown } from '../drivers/host/host-shutdown.ts';
 import { DiskHealth } from '../drivers/smart/disk-health.ts';
@@ -459,6 +460,7 @@ export class Daemon {
         audit: this.audit,
         journal: this.#journal,
         nix: () => buildOptions(this.config).nix,
+        ownPorts: () => configuredPorts(this.config),
         rotateTls: () => this.remote.rotate(),
         onTunnel: (duplex, hostId) => this.#accept(duplex, { via: 'tunnel', hostId }),
         sendOwnRequest: (request, signal) => sendOwnRequest((...parts) => this.#accept(...parts), request, signal),

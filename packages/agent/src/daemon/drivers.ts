@@ -1,5 +1,5 @@
 /** Creates the drivers of a host, and connects them with each other and with the daemon. */
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { HostFacts } from '@n3x/core/model/host/host';
@@ -15,6 +15,7 @@ import { deviceHostOf } from '../drivers/devices/vm-devices.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { collectFacts, nixSystem } from '../drivers/host/facts.ts';
 import { HostProbes } from '../drivers/host/host-probes.ts';
+import { UserFilter } from '../drivers/network/user-filter.ts';
 import { StandbyDriver } from '../drivers/standby/standby-driver.ts';
 import type { VolumeSource } from '../drivers/storage/copy/copy-link.ts';
 import { ImageDriver } from '../drivers/storage/images/image-driver.ts';
@@ -128,6 +129,9 @@ export async function createDrivers(
     member: memberView,
     cluster: () => daemon()?.member?.forMoves,
     secrets: async () => await daemon()?.member?.secrets.keyring(),
+    userFilter: config.network.filterUserNetworking
+      ? new UserFilter({ directory: dirname(config.api.socket), links: config.network, owner: owner?.uid })
+      : undefined,
     devices: { ...deviceHostOf(config), directory: join(config.dataDir, 'devices') },
     bootedAtMs: await loadOrStoreBootTime(join(config.dataDir, 'clock.json'), journal),
     stateDir: config.microvm.stateDir,

@@ -77,7 +77,7 @@ export interface MemberComponents {
   readonly data: DataDirectory;
   readonly node: PeerNode;
   /** The driver of the VMs. */
-  readonly driver: DriverPort & Pick<MicrovmDriver, 'serveStore' | 'transfers' | 'processes'>;
+  readonly driver: DriverPort & Pick<MicrovmDriver, 'serveStore' | 'transfers' | 'processes' | 'userFilter'>;
   readonly fence: FencePort;
   /** The deadline that an earlier n3xd left in the fencing watchdog. Undefined when it does not exist. */
   readonly fencedUntilMs: number | undefined;
@@ -93,6 +93,8 @@ export interface MemberComponents {
   readonly audit: AuditLog;
   readonly journal: Journal;
   nix(): NixOptions;
+  /** The ports that the configuration now gives to n3xd. */
+  readonly ownPorts: () => readonly number[];
   /** Switches to the next TLS key. */
   rotateTls(): Promise<unknown>;
   /** Called when another member opens a tunnel to this host's API server. */
@@ -165,6 +167,9 @@ export class Member {
       journal,
       directory: dirname(config.api.socket),
       trunk: config.network.trunk ?? undefined,
+      links: config.network,
+      ownPorts: components.ownPorts,
+      userFilter: driver.userFilter,
       // The name server can have its own unit only if n3xd is a system service, so that both see the same links.
       hasUnits: process.env['NOTIFY_SOCKET'] === '/run/systemd/notify',
       onObserved: (networks, facts) => this.shell.handle({ type: 'networksObserved', networks, facts }),

@@ -333,6 +333,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolea
     ...interfaceFields(vm),
     ['Shape', shapeText(vm.shape)],
     ['Ports', portsText(vm)],
+    ['Host access', spec.hostAccess && 'it may use the network as its host'],
     ...(wide ? vsockRows(vm) : []),
     ...(vm.guest ? reportFields(vm.guest, wide) : []),
     ...lifecycleFields(vm, wide),

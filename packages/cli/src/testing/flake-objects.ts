@@ -70,6 +70,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, object>>>
       system: 'aarch64-linux',
       emulate: true,
       disposable: true,
+      hostAccess: true,
       host: 'n1',
       power: 'stopped',
       forwards: ['8080:80'],

@@ -34,13 +34,13 @@ import { PRIVILEGED, USER_NETWORKING } from '../model/user/role.ts';
 import { isMachineVolume } from '../model/vm/boot-limits.ts';
 import { clonedSpec } from '../model/vm/clone-spec.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
-import { mapVolumes, vmSpecSchema } from '../model/vm/vm.ts';
+import { hasUserNetworking, mapVolumes, vmSpecSchema } from '../model/vm/vm.ts';
 import { localName, projectOf } from '../model/vm/vm-name.ts';
 import { actionName } from './actions.ts';
 import { type Reference, snapshotNeed, vmVolumeNeed, volumeNeed } from './data-needs.ts';
 import type { Need, Principal } from './decide.ts';
 import { whyPortPrivileged } from './page-address.ts';
-import { whyMacPrivileged, whyPrivileged, whyTrunkPrivileged } from './privileged.ts';
+import { whyMacPrivileged, whyOwnPortPrivileged, whyPrivileged, whyTrunkPrivileged } from './privileged.ts';
 import { specSecretNeeds } from './secret-needs.ts';
 
 /** For each step of an apply (`n3xctl apply`), the route that makes the same change. */
@@ -138,12 +138,12 @@ export function specNeeds(state: ClusterState, name: string, spec: VmSpec, befor
     whyTrunkPrivileged(state, spec) ??
     whyPrivileged(spec, project, state.table('project').get(project)?.approved) ??
     whyMacPrivileged(state, spec) ??
-    whyPortPrivileged(state, spec);
-  const hasUserNetworking = spec.source.kind === 'inline' && spec.source.interfaces.some(({ type }) => type === 'user');
+    whyPortPrivileged(state, spec) ??
+    whyOwnPortPrivileged(state, spec);
   const volumesToAttach = volumesIn(spec).filter((uid) => state.indexes.volumeOwner(uid) !== name);
   return [
     ...(because === undefined ? [] : [{ action: PRIVILEGED, project, name, because }]),
-    ...(hasUserNetworking
+    ...(hasUserNetworking(spec)
       ? [{ action: USER_NETWORKING, project, name, because: 'Choose another network with --net' }]
       : []),
     ...specSecretNeeds(state, name, spec, before),

@@ -2,6 +2,7 @@
  * Finds the privileged parts of a spec: those that reach beyond the VM, into its host or into other projects. They need
  * the permission `vm.privileged`.
  */
+import { furtherOwnPorts } from '../machine/network/own-ports.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { carrierOf } from '../model/network/network.ts';
 import { wantedAddresses } from '../model/network/vm-address.ts';
@@ -32,6 +33,13 @@ export function whyMacPrivileged(state: ClusterState, { source }: VmSpec): strin
 export function whyTrunkPrivileged(state: ClusterState, spec: VmSpec): string | undefined {
   const trunk = wantedAddresses(spec).find(({ network }) => state.table('network').get(network)?.spec.link?.trunk);
   return trunk && `Its network ${trunk.network} is a trunk, which has no filters: use the network of each VLAN instead`;
+}
+
+/** Returns why the spec is privileged if it publishes a port that a host's n3xd or a DRBD volume has. */
+export function whyOwnPortPrivileged(state: ClusterState, { source }: VmSpec): string | undefined {
+  const chosen = source.kind === 'inline' ? source.forwards.flatMap(({ hostPort }) => hostPort ?? []) : [];
+  const port = chosen.length === 0 ? undefined : furtherOwnPorts(state).find((one) => chosen.includes(one));
+  return port === undefined ? undefined : `n3x uses port ${port} on the hosts: publish another one`;
 }
 
 /**

@@ -8,6 +8,7 @@ import type { BuiltInShape, CustomProfile } from '../model/host/link-profile.ts'
 import type { BridgeVlans } from '../model/network/bridge.ts';
 import type { Carrier } from '../model/network/network.ts';
 import type { NetworkRule } from '../model/network/network-rule.ts';
+import type { PortRange } from '../model/network/own-ports.ts';
 
 /** The interface of a guest on a network. */
 export interface GuestLink {
@@ -127,6 +128,57 @@ export interface NetworkName {
   readonly addresses: readonly string[];
 }
 
+/** The names that some guests of a host can look up, in place of all names. */
+export interface NameView {
+  /** Stays the same while its guests have the same project, and share the same networks with other projects. */
+  readonly key: string;
+  readonly vms: readonly string[];
+  readonly names: readonly NetworkName[];
+  /** Names that are complete without a network and a domain. */
+  readonly shortNames: readonly NetworkName[];
+}
+
+/** A guest with user networking. Its connections are those of its hypervisor. */
+export interface UserGuest {
+  /** Name and uid of its VM. */
+  readonly name: string;
+  readonly uid: string;
+  /** What it may reach on closed networks. */
+  readonly allowed: readonly AllowedTraffic[];
+}
+
+/** What a host keeps its guests from, besides its loopback, its storage network and a separate cluster network. */
+export interface GuestLimits {
+  /** The addresses of all hosts and of the cluster, and n3x's ports there. */
+  readonly hosts: readonly string[];
+  readonly ports: readonly PortRange[];
+  /** The host's VMs with `hostAccess`. */
+  readonly exempt: readonly { readonly name: string; readonly uid: string }[];
+  /** The addresses of each project's VMs on VXLANs and VLANs. Those in `open` are on networks without rules. */
+  readonly projects: readonly {
+    readonly name: string;
+    readonly addresses: readonly string[];
+    readonly open: readonly string[];
+  }[];
+  /** The connections that rules allow from one network to another. */
+  readonly joins: readonly AllowedTraffic[];
+  /** The known addresses of the guests on closed LANs, and what everybody may reach there. */
+  readonly closedLans: { readonly addresses: readonly string[]; readonly allowed: readonly AllowedTraffic[] };
+  /** The host's guests with user networking, except for those in `exempt`. */
+  readonly userGuests: readonly UserGuest[];
+}
+
+/** The limits of a host that knows nothing of its cluster. */
+export const NO_LIMITS: GuestLimits = {
+  hosts: [],
+  ports: [],
+  exempt: [],
+  projects: [],
+  joins: [],
+  closedLans: { addresses: [], allowed: [] },
+  userGuests: [],
+};
+
 /** All that a host must set up for the cluster's networks. */
 export interface HostNetworks {
   readonly networks: readonly HostNetwork[];
@@ -139,6 +191,11 @@ export interface HostNetworks {
   readonly ports: readonly PublishedPort[];
   /** The names of all VMs of the cluster that have addresses, of their sets, and of hosts. */
   readonly names: readonly NetworkName[];
+  /** As in a view. Only without `views`. */
+  readonly shortNames?: readonly NetworkName[];
+  /** If set, guests get their names only from these. */
+  readonly views?: readonly NameView[];
+  readonly limits?: GuestLimits;
 }
 
 /** A host without networks. */
@@ -184,7 +241,10 @@ export interface Neighbours {
 }
 
 /** What a host finds out about itself while it keeps its networks. */
-export type NetworkFacts = Pick<HostFacts, 'firewall' | 'shaping' | 'trunk' | 'bridges' | 'blockedNetworks'>;
+export type NetworkFacts = Pick<
+  HostFacts,
+  'firewall' | 'shaping' | 'trunk' | 'bridges' | 'blockedNetworks' | 'listeners'
+>;
 
 /** What the host must implement to connect guests. */
 export interface NetworkPort {

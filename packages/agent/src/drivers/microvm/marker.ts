@@ -96,6 +96,8 @@ export interface StartCause {
   readonly notified?: boolean;
   /** The time that its guest may take to shut down. */
   readonly stopSeconds?: number;
+  /** The folder of the control group in which its process must run. A unit has its group anyway. */
+  readonly group?: string | undefined;
 }
 
 /** The marker of a VM that is about to start. Clears its last exit and updates its restart history. */

@@ -11,19 +11,15 @@ import {
 import type { Exec } from '../../base/exec.ts';
 import { ofFamily, withoutPrefix } from './addresses.ts';
 import { externalAddresses, isPortFree } from './free-ports.ts';
+import type { HostSituation } from './limit-rules.ts';
 import { findHindrance } from './other-firewalls.ts';
 import { call, run } from './programs.ts';
+import { removalScript, savedPath, saveTables } from './saved-tables.ts';
 import { GUEST_SETS, TABLE, tablesOf } from './tables.ts';
 
 const BRIDGE_TABLE = `bridge ${TABLE}`;
-
-/**
- * Returns `nft` input that removes a table. It declares the table first, so that the deletion also works on a host
- * without it.
- */
-function removalScript(family: string): string {
-  return `table ${family} ${TABLE}\ndelete table ${family} ${TABLE}\n`;
-}
+const REMOVE_INET = removalScript('inet', TABLE);
+const REMOVE_BOTH = removalScript('bridge', TABLE) + REMOVE_INET;
 
 /**
  * Returns `nft` input that empties the bridge table, but keeps the state that the kernel has recorded there, such as
@@ -47,27 +43,33 @@ export class Firewall {
   readonly #exec: Exec;
   #ports: readonly PublishedPort[] = [];
   #clusterPorts: readonly ClusterPort[] = [];
+  readonly #copy: string;
 
-  constructor(exec: Exec) {
+  /** `directory` is that of n3xd's socket. */
+  constructor(exec: Exec, directory: string) {
     this.#exec = exec;
+    this.#copy = savedPath(directory, 'networks.nft');
   }
 
   /**
    * Installs the tables for these networks, unless they are already current. Returns why another firewall or program
    * blocks the host's guests, or undefined.
    */
-  async keep(all: HostNetworks): Promise<string | undefined> {
-    const taken = await this.#portsInUse(all);
+  async keep(all: HostNetworks, situation: HostSituation): Promise<string | undefined> {
+    const inUse = await portsInUse(all);
+    // A running VM can get more ports, and must not take over the host's ssh. A port that it has already stays its own.
+    const taken = inUse.filter((port) => !includesPort(this.#ports, port));
     const wanted = { ...all, ports: all.ports.filter((port) => !taken.includes(port)) };
     const exec = this.#exec;
     const load = ['nft', '-f', '-'] as const;
     if (needsNoNetworking(wanted)) {
-      await run(exec, load, removalScript('bridge') + removalScript('inet'));
+      await saveTables(this.#copy, undefined);
+      await run(exec, load, REMOVE_BOTH);
       this.#ports = [];
       await this.#deleteStaleClusterFlows(wanted);
       return undefined;
     }
-    const { chain, text } = tablesOf(wanted);
+    const { chain, text } = tablesOf(wanted, situation);
     const chains = await run(exec, ['nft', 'list', 'chains']);
     // The name of `chain` stands for these exact tables, so finding it shows that they are current. Look for its rule
     // too, because `nft flush table` leaves the chains.
@@ -80,19 +82,22 @@ export class Firewall {
       const clear = clearingScript(chains, text);
       // Try to replace the rules in place. That fails if the table has another form, for example from another version
       // of n3xd.
-      const wasUpdatedInPlace =
-        clear !== undefined && (await call(exec, load, clear + removalScript('inet') + text)).code === 0;
-      if (!wasUpdatedInPlace) await run(exec, load, removalScript('bridge') + removalScript('inet') + text);
+      const wasUpdatedInPlace = clear !== undefined && (await call(exec, load, clear + REMOVE_INET + text)).code === 0;
+      if (!wasUpdatedInPlace) await run(exec, load, REMOVE_BOTH + text);
       await this.#deleteStaleFlows(wasUpdatedInPlace ? this.#ports : undefined, wanted);
       await this.#deleteStaleClusterFlows(wanted, !wasUpdatedInPlace);
     }
     this.#ports = wanted.ports;
-    const [port] = taken;
+    await saveTables(this.#copy, REMOVE_BOTH + text);
+    const [port] = [...taken, ...inUse];
     if (port === undefined) return (await findHindrance(exec, chains, wanted))?.message;
     const guest = allNetworks(all)
       .flatMap(({ guests }) => guests)
       .find(({ addresses }) => addresses.includes(port.address));
-    return `port ${port.hostPort}/${port.protocol} is not forwarded to VM ${guest?.vm}, because a program on the host uses it: publish another port`;
+    const name = `port ${port.hostPort}/${port.protocol}`;
+    return taken.length > 0
+      ? `${name} is not forwarded to VM ${guest?.vm}, because a program on the host uses it: publish another port`
+      : `a program on the host listens on ${name}, but its clients reach VM ${guest?.vm}, which publishes that port: give one of them another port`;
   }
 
   /** Whether somebody has removed the table with the rules. Costs much less than `keep`. */
@@ -169,20 +174,18 @@ export class Firewall {
         await call(this.#exec, ['conntrack', '-D', '-p', 'udp', ...flow, ...end]);
     }
   }
+}
 
-  /**
-   * Returns the newly published ports that a program of the host already uses. A running VM can get more ports, and
-   * must not take over the host's ssh.
-   */
-  async #portsInUse({ ports }: HostNetworks): Promise<PublishedPort[]> {
-    const taken: PublishedPort[] = [];
-    for (const port of ports.filter((one) => !includesPort(this.#ports, one))) {
-      for (const address of externalAddresses()) {
-        if (!(await isPortFree({ protocol: port.protocol, address, port: port.hostPort }))) taken.push(port);
-      }
+/** Returns the published ports that a program of the host uses too. */
+async function portsInUse({ ports }: HostNetworks): Promise<PublishedPort[]> {
+  const taken: PublishedPort[] = [];
+  const addresses = ports.length === 0 ? [] : externalAddresses();
+  for (const port of ports) {
+    for (const address of addresses) {
+      if (!(await isPortFree({ protocol: port.protocol, address, port: port.hostPort }))) taken.push(port);
     }
-    return taken;
   }
+  return taken;
 }
 
 function includesPort(list: readonly PublishedPort[], port: PublishedPort): boolean {

@@ -1,4 +1,4 @@
-/** Runs the DNS and DHCP server of a host: one dnsmasq for all networks. It keeps running when n3xd ends. */
+/** Runs a dnsmasq: the DNS and DHCP server for all networks of a host, or that of a view. It outlasts n3xd. */
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
@@ -34,6 +34,7 @@ export class NameServer {
     this.#paths = {
       hosts: inside('hosts'),
       reservations: inside('reservations'),
+      options: inside('options'),
       pid: inside('pid'),
       user: 'nobody',
     };
@@ -49,6 +50,21 @@ export class NameServer {
     await this.#serve(networks);
   }
 
+  /** Like {@link keep}, for the server of a view. */
+  async keepView(
+    filesOf: (paths: Omit<NameServerSettings, 'isPortTaken'>) => Pick<NameFiles, 'config' | 'hosts'>,
+  ): Promise<void> {
+    const files = filesOf(this.#paths);
+    await mkdir(this.#directory, { recursive: true, mode: 0o755 });
+    const isConfigChanged = await this.#write('config', files);
+    const needsReload = await this.#write('hosts', files);
+    const pid = await this.#pid();
+    if (pid === undefined || isConfigChanged) {
+      await this.#terminate();
+      await this.#start();
+    } else if (needsReload) signalProcess(pid, 'SIGHUP');
+  }
+
   /**
    * Writes the files, and reloads or restarts the server. If port 53 is taken, it starts it for DHCP only, and rejects.
    */
@@ -58,7 +74,10 @@ export class NameServer {
     await mkdir(this.#directory, { recursive: true, mode: 0o755 });
     const isConfigChanged = await this.#write('config', files);
     const hasStaleLeases = await this.#recordEndedReservations(files);
-    const needsReload = [await this.#write('hosts', files), await this.#write('reservations', files)].includes(true);
+    let needsReload = false;
+    for (const name of ['hosts', 'reservations', 'options'] as const) {
+      if (await this.#write(name, files)) needsReload = true;
+    }
     const pid = await this.#pid();
     if (pid !== undefined && !isConfigChanged && !hasStaleLeases) {
       if (needsReload) signalProcess(pid, 'SIGHUP');
@@ -84,25 +103,15 @@ export class NameServer {
    * leases, and would refuse such an address to the next guest. Returns whether it must be restarted to forget them.
    * Lookups fail during a restart.
    */
-  async #recordEndedReservations({ reservations, hosts }: NameFiles): Promise<boolean> {
+  async #recordEndedReservations({ reservations }: NameFiles): Promise<boolean> {
     const known = (await readOrEmpty(this.#paths.reservations)) + (await readOrEmpty(join(this.#directory, 'former')));
     const current = new Set(reservations.split('\n'));
     const former = [...new Set(known.split('\n'))].filter((line) => !current.has(line));
     await this.#write('former', { former: former.join('\n') });
     const macAndAddress = (line: string) => line.split(',', 2);
     const used = new Set([...current].flatMap(macAndAddress));
-    // dnsmasq keeps resolving the name of an ended lease. That misleads if its address now belongs to another VM.
-    const misleads = (line: string) => {
-      const [, address, name] = line.split(',');
-      const owners = hosts.split('\n').filter((one) => one.startsWith(`${address} `));
-      return name !== undefined && owners.length > 0 && !owners.some((one) => one.split(/[ .]/).includes(name));
-    };
-    // Restart if there are too many, if a name misleads, or if a current reservation reuses a MAC or an address.
-    return (
-      former.length > ENDED_RESERVATIONS_MAX ||
-      former.some(misleads) ||
-      former.flatMap(macAndAddress).some((one) => used.has(one))
-    );
+    // Restart if there are too many, or if a current reservation reuses a MAC or an address.
+    return former.length > ENDED_RESERVATIONS_MAX || former.flatMap(macAndAddress).some((one) => used.has(one));
   }
 
   /** Ends the server, and removes its directory. */

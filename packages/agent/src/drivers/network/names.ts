@@ -1,25 +1,32 @@
 /**
- * Generates the dnsmasq files of a host's DNS and DHCP server. Every server knows the names of all VMs. It gives
- * addresses only to guests of its host, and the cluster has chosen them, so the servers need no coordination.
+ * Generates the dnsmasq files of a host's DNS and DHCP servers. The main server knows the names of all VMs, and that of
+ * a view only some. The main server gives addresses only to guests of its host, and the cluster has chosen them, so the
+ * hosts need no coordination.
  */
 
 import { NAME_DOMAIN } from '@n3x/core/model/network/network-limits';
 import { localName } from '@n3x/core/model/vm/vm-name';
-import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';
+import type { HostNetwork, HostNetworks, NameView } from '@n3x/core/ports/networks';
 import { nameServerOf } from './addresses.ts';
 import { LINK_PREFIX, namesOf } from './links.ts';
+
+/** RFC 2132, 3.14. */
+const HOST_NAME_OPTION = 12;
 
 /** The content of the files. A change of `config` needs a new process, a change of the others a signal. */
 export interface NameFiles {
   readonly config: string;
   readonly hosts: string;
   readonly reservations: string;
+  /** The DHCP options of single guests. */
+  readonly options: string;
 }
 
 /** The paths and settings that the configuration needs. */
 export interface NameServerSettings {
   readonly hosts: string;
   readonly reservations: string;
+  readonly options: string;
   readonly pid: string;
   /** The user that the server runs as. */
   readonly user: string;
@@ -50,34 +57,77 @@ function dhcpLines(network: HostNetwork): string[] {
   ];
 }
 
-/** The files for a host. */
-export function nameFiles({ networks, names }: HostNetworks, places: NameServerSettings): NameFiles {
-  const config = [
+function text(lines: readonly string[]): string {
+  return lines.map((line) => `${line}\n`).join('');
+}
+
+/** The configuration that all servers have. */
+function commonLines(places: Omit<NameServerSettings, 'isPortTaken'>): string[] {
+  return [
     `user=${places.user}`,
-    ...(places.isPortTaken ? ['port=0'] : []),
     `pid-file=${places.pid}`,
     // Bridges may appear after the server has started, or be recreated.
     'bind-dynamic',
-    `interface=${LINK_PREFIX}br*`,
-    'except-interface=lo',
     'no-hosts',
     `local=/${NAME_DOMAIN}/`,
     `addn-hosts=${places.hosts}`,
+    // A short name has the addresses of all networks of its VM. A guest gets that of its own network, if there is one.
+    'localise-queries',
+  ];
+}
+
+function hostsText({ names, shortNames = [] }: Pick<HostNetworks, 'names' | 'shortNames'>): string {
+  return text([
+    ...names.flatMap(({ name, addresses }) => addresses.map((one) => `${one} ${name}.${NAME_DOMAIN}`)),
+    ...shortNames.flatMap(({ name, addresses }) => addresses.map((one) => `${one} ${name}`)),
+  ]);
+}
+
+/** The files of a host's main server. */
+export function nameFiles(wanted: HostNetworks, places: NameServerSettings): NameFiles {
+  const config = [
+    ...commonLines(places),
+    ...(places.isPortTaken ? ['port=0'] : []),
+    `interface=${LINK_PREFIX}br*`,
+    'except-interface=lo',
     `dhcp-hostsfile=${places.reservations}`,
+    `dhcp-optsfile=${places.options}`,
     'dhcp-ignore=tag:!known',
+    // dnsmasq would resolve the name of a lease for everybody. So a guest gets its name only as an option.
+    'dhcp-ignore-names',
     'dhcp-authoritative',
     'leasefile-ro',
-    ...networks.flatMap(dhcpLines),
+    ...wanted.networks.flatMap(dhcpLines),
   ];
-  const hosts = names.flatMap(({ name, addresses }) => addresses.map((one) => `${one} ${name}.${NAME_DOMAIN}`));
-  const reservations = networks.flatMap(({ guests }) =>
-    guests.flatMap(({ vm, mac, addresses }) => {
+  const leased = wanted.networks
+    .flatMap(({ guests }) => guests)
+    .flatMap(({ vm, mac, addresses }) => {
       const address = addresses.find(isIpv4);
-      // dnsmasq would read these names as keywords.
-      const name = ['ignore', 'infinite'].includes(localName(vm)) ? '' : `,${localName(vm)}`;
-      return address === undefined ? [] : [`${mac},${address}${name}`];
-    }),
-  );
-  const text = (lines: readonly string[]) => lines.map((line) => `${line}\n`).join('');
-  return { config: text(config), hosts: text(hosts), reservations: text(reservations) };
+      return address === undefined ? [] : { vm, mac, address, tag: `at${address.replaceAll('.', '-')}` };
+    });
+  return {
+    config: text(config),
+    hosts: hostsText(wanted),
+    reservations: text(leased.map(({ mac, address, tag }) => `${mac},${address},set:${tag}`)),
+    options: text(leased.map(({ vm, tag }) => `tag:${tag},${HOST_NAME_OPTION},"${localName(vm)}"`)),
+  };
+}
+
+/** The files of a view's server, which listens on these `addresses`. `networks` are all those of the host. */
+export function viewFiles(
+  view: NameView & { readonly port: number; readonly networks: readonly HostNetwork[] },
+  addresses: readonly string[],
+  networks: readonly HostNetwork[],
+  places: Omit<NameServerSettings, 'isPortTaken'>,
+): Pick<NameFiles, 'config' | 'hosts'> {
+  // systemd-resolved would pass reverse lookups on to the main server. On a guest's own VLAN with a router, that router
+  // may know the other machines.
+  const hidden = networks.filter((network) => network.external === undefined || !view.networks.includes(network));
+  const config = [
+    ...commonLines(places),
+    `port=${view.port}`,
+    ...addresses.map((address) => `listen-address=${address}`),
+    ...hidden.flatMap(({ subnets }) => subnets.map((subnet) => `rev-server=${subnet}`)),
+  ];
+  return { config: text(config), hosts: hostsText(view) };
 }

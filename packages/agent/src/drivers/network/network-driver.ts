@@ -10,6 +10,7 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { describeError } from '@n3x/core/base/errors';
+import { LISTENERS_MAX } from '@n3x/core/model/host/host';
 import { BLOCKED_NETWORKS_MAX } from '@n3x/core/model/network/bridge';
 import { type Trunk, trunkProblem } from '@n3x/core/model/network/trunk';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -28,10 +29,10 @@ import { mkdir, readFile, rm, writeFile } from '../../base/disk.ts';
 import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
 import { Watcher } from '../../base/watcher.ts';
-import { ofFamily } from './addresses.ts';
 import { announceGatewayToArrivals } from './arrivals.ts';
 import { ClusterAddress } from './cluster-address.ts';
 import { Firewall } from './firewall.ts';
+import { endForwarding, linksToGuard, startForwarding, takeBackForwarding } from './forwarding.ts';
 import { LanConnector } from './lan-connector.ts';
 import { leftoverCommands, listBridges, withOwnAddresses } from './lan-links.ts';
 import {
@@ -50,12 +51,15 @@ import {
   trunkOf,
 } from './links.ts';
 import { NameServer } from './name-server.ts';
+import { ViewServers } from './name-views.ts';
 import { keepNetworkdAway } from './networkd.ts';
 import { batch, run } from './programs.ts';
 import { tellResolved } from './resolved.ts';
 import { keepRoutes } from './routes.ts';
 import { keepShapes } from './shaping.ts';
 import { readSightings } from './sightings.ts';
+import { findSurroundings, type LinkSettings, linkAddresses } from './surroundings.ts';
+import type { UserFilter } from './user-filter.ts';
 import { switchRemovals } from './vlan-switch.ts';
 
 /** Time in ms between two checks of the names of all links, and between two full syncs. */
@@ -63,7 +67,6 @@ const CHECK_MS = 1_000;
 const SYNC_MS = 10_000;
 /** Lists all links. /sys is not used, because it shows the network namespace in which it was mounted. */
 const LINKS_FILE = '/proc/self/net/dev';
-const FORWARDING = '/proc/sys/net/ipv4/ip_forward';
 
 /** How the driver is set up. */
 export interface NetworkDriverOptions {
@@ -73,6 +76,12 @@ export interface NetworkDriverOptions {
   readonly onObserved: (networks: readonly ObservedNetwork[], facts: NetworkFacts) => void;
   /** The link that carries VLANs. */
   readonly trunk?: string | undefined;
+  /** The host's cluster and storage networks, from which guests are kept. */
+  readonly links?: LinkSettings;
+  /** The ports that the configuration gives to n3xd. */
+  readonly ownPorts?: () => readonly number[];
+  /** Limits the guests with user networking. */
+  readonly userFilter?: UserFilter | undefined;
   /** Whether the name server gets its own unit of systemd. */
   readonly hasUnits?: boolean;
   /** For the files of the name server. Everyone may read it. */
@@ -92,7 +101,12 @@ export class NetworkDriver implements NetworkPort {
   readonly #firewall: Firewall;
   readonly #lans: LanConnector;
   readonly #nameServer: NameServer;
+  readonly #viewServers: ViewServers;
   readonly #virtualIp: ClusterAddress;
+  /** The cluster's virtual IP, once this host has had it. It is none of the host's own addresses. */
+  #virtualAddress = '';
+  /** The host's addresses and n3xd's ports at the last sync. */
+  #listeners: NetworkFacts['listeners'];
   #wanted: HostNetworks | undefined;
   readonly #watcher = new Watcher({
     inspect: () => this.#sync(),
@@ -109,9 +123,12 @@ export class NetworkDriver implements NetworkPort {
   #bridges: { readonly links: string; readonly names: string[] } | undefined;
   /** The addresses that guests on the host's own bridges were seen with. */
   #sightings: readonly Sighting[] = [];
-  #nameProblem = '';
+  /** The last failure of the main name server, and of those of the views. */
+  readonly #nameProblems = new Map<object, string>();
   /** The error of the last sync that affected all networks. Empty if there was none. */
   #failure = '';
+  /** Whether this n3xd has looked for what an older one has left. */
+  #hasSynced = false;
   #observed: readonly ObservedNetwork[] = [];
   #facts: NetworkFacts = {};
 
@@ -120,7 +137,9 @@ export class NetworkDriver implements NetworkPort {
     this.#exec = options.exec ?? exec;
     this.#virtualIp = new ClusterAddress(this.#exec, options.journal);
     this.#nameServer = new NameServer(join(options.directory, 'names'), this.#exec, options.hasUnits === true);
-    this.#firewall = new Firewall(this.#exec);
+    this.#viewServers = new ViewServers(join(options.directory, 'views'), this.#exec, options.hasUnits === true);
+    this.#firewall = new Firewall(this.#exec, options.directory);
+    if (options.userFilter !== undefined) options.userFilter.onChange = () => void this.#watcher.observe();
     const digest = createHash('sha256').update(options.peerId).digest('hex');
     const mac = ['02', '6e', '33', digest.slice(0, 2), digest.slice(2, 4), digest.slice(4, 6)].join(':');
     const { guestKinds } = options;
@@ -147,6 +166,7 @@ export class NetworkDriver implements NetworkPort {
   }
 
   assignAddress(address: string, untilMs: number): void {
+    this.#virtualAddress = address;
     void this.#virtualIp.assignAddress(address, untilMs);
   }
 
@@ -197,11 +217,23 @@ export class NetworkDriver implements NetworkPort {
     // Read first, so that a link which comes meanwhile leads to another sync.
     this.#syncedLinkNames = await linkNames(wanted);
     const bridges = await this.#ownBridges();
+    const listeners = this.#findListeners();
+    this.#listeners = listeners;
+    const firewall = (await this.#options.userFilter?.keep(wanted))?.slice(0, 256);
     const observed = await this.#syncAndCollectProblems(wanted);
     this.#observed = observed;
     this.#syncedAtMs = performance.now();
     if (this.#isIdle(wanted)) this.#checkEvery(this.#options.syncMs ?? SYNC_MS);
-    return { observed, facts: { ...this.#facts, ...(bridges && { bridges }) } };
+    return {
+      observed,
+      facts: { ...this.#facts, ...(bridges && { bridges }), ...(firewall && { firewall }), listeners },
+    };
+  }
+
+  #findListeners(): NonNullable<NetworkFacts['listeners']> {
+    const addresses = linkAddresses().flatMap(({ address }) => (address === this.#virtualAddress ? [] : address));
+    const ports = this.#options.ownPorts?.() ?? [];
+    return { addresses: addresses.slice(0, LISTENERS_MAX), ports: ports.slice(0, LISTENERS_MAX) };
   }
 
   #isIdle(wanted: HostNetworks): boolean {
@@ -239,8 +271,10 @@ export class NetworkDriver implements NetworkPort {
     const wanted = this.#wanted;
     if (wanted === undefined || this.#watcher.isInspecting) return;
     if (this.#isIdle(wanted) && Number.isFinite(this.#syncedAtMs)) {
-      // An idle host only waits for new bridges.
-      if ((await otherLinkNames()) !== this.#bridges?.links) void this.#watcher.observe();
+      // An idle host only waits for new bridges, addresses and ports, and looks after the table for user networking.
+      const isChanged =
+        (await otherLinkNames()) !== this.#bridges?.links || !isDeepStrictEqual(this.#findListeners(), this.#listeners);
+      if (isChanged || this.#options.userFilter?.isInUse === true) void this.#watcher.observe();
       return;
     }
     const isDue = performance.now() - this.#syncedAtMs >= (this.#options.syncMs ?? SYNC_MS);
@@ -306,7 +340,16 @@ export class NetworkDriver implements NetworkPort {
       ['ip'],
       [...removalCommands(before, wanted, this.#maker), ...switchRemovals(before, lans, this.#maker)],
     );
-    const firewall = await this.#firewall.keep({ ...wanted, lans });
+    if (!this.#hasSynced && (await takeBackForwarding(this.#exec, before, wanted)))
+      this.#options.journal.log('info', 'network.forwardsOnlyForGuests', {});
+    this.#hasSynced = true;
+    const guardedLinks = await linksToGuard(before, wanted);
+    await endForwarding(before, guardedLinks);
+    // A view's server must listen before the tables lead to it.
+    await this.#serveNames(this.#viewServers, () => this.#viewServers.serve(wanted));
+    const surroundings = await findSurroundings(this.#options.links ?? { cluster: null, storage: null });
+    const firewall = await this.#firewall.keep({ ...wanted, lans }, { surroundings, guardedLinks });
+    await this.#viewServers.prune(wanted);
     if (firewall !== undefined) facts.firewall = firewall.slice(0, 256);
     if (needsNoNetworking(wanted)) await rm(tablesFile, { force: true });
     else if (!hasTables && (wanted.lans ?? wanted.clusterPorts) !== undefined) {
@@ -314,9 +357,9 @@ export class NetworkDriver implements NetworkPort {
       await writeFile(tablesFile, '');
     }
     if (allNetworks(wanted).length > 0) await keepNetworkdAway(this.#exec);
-    await enableForwarding(wanted);
     if (wanted.networks.length === 0) await this.#nameServer.stop();
     else await this.#connectAll(before, wanted, trunk, problems);
+    await startForwarding(wanted, guardedLinks);
     const blocked = await this.#lans.connect(before, lans, problems);
     if (blocked.length > 0) facts.blockedNetworks = blocked.slice(0, BLOCKED_NETWORKS_MAX);
     const taps = lans.flatMap(({ guests }) => guests.map(({ tap }) => tap)).filter((tap) => before.links.has(tap));
@@ -359,7 +402,7 @@ export class NetworkDriver implements NetworkPort {
       vxlans.flatMap((network) => peerCommands(after, network, peers)),
     );
     await keepRoutes(this.#exec, connected);
-    await this.#serveNames(wanted);
+    await this.#serveNames(this.#nameServer, () => this.#nameServer.keep(wanted));
     await tellResolved(this.#exec, wanted, after);
   }
 
@@ -381,13 +424,13 @@ export class NetworkDriver implements NetworkPort {
     );
   }
 
-  /** Updates the name server. A failure is only logged, because guests can work without DNS. */
-  async #serveNames(wanted: HostNetworks): Promise<void> {
-    const message = await this.#nameServer.keep(wanted).then(() => '', describeError);
-    if (message !== '' && message !== this.#nameProblem) {
+  /** Updates a name server. A failure is only logged, because guests can work without DNS. */
+  async #serveNames(server: object, update: () => Promise<void>): Promise<void> {
+    const message = await update().then(() => '', describeError);
+    if (message !== '' && message !== this.#nameProblems.get(server)) {
       this.#options.journal.log('warn', 'network.noNames', { message });
     }
-    this.#nameProblem = message;
+    this.#nameProblems.set(server, message);
   }
 
   async #readLinks(): Promise<FoundLinks> {
@@ -410,11 +453,4 @@ async function otherLinkNames(): Promise<string> {
 async function linkNames(wanted: HostNetworks): Promise<string> {
   const taps = new Set(allNetworks(wanted).flatMap(({ guests }) => guests.map(({ tap }) => tap)));
   return (await allLinkNames()).filter((name) => name.startsWith(LINK_PREFIX) || taps.has(name)).join();
-}
-
-/** Lets the host route, if it is a gateway or forwards ports. */
-async function enableForwarding({ networks, ports, clusterPorts = [] }: HostNetworks): Promise<void> {
-  const isGateway = networks.some(({ gateways }) => ofFamily(gateways, 'ipv4').length > 0);
-  if (!isGateway && ports.length + clusterPorts.length === 0) return;
-  if ((await readFile(FORWARDING, 'utf8')).trim() !== '1') await writeFile(FORWARDING, '1');
 }

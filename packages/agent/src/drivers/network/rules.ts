@@ -18,6 +18,9 @@ export const HEADER: Readonly<Record<Family, string>> = { ipv4: 'ip', ipv6: 'ip6
 export const ND_TARGET_ADDRESS = '@th,64,128';
 export const DHCP_OFFERED_ADDRESS = '@th,192,32';
 
+/** Matches a TCP packet that opens no connection. */
+export const OPENS_NOTHING = 'tcp flags & (syn | ack) != syn';
+
 /**
  * Rules that accept control packets, such as ARP and ICMP errors. They open no connection, but connections need them.
  */
@@ -85,6 +88,29 @@ function allowRules(traffic: AllowedTraffic): string[] {
 }
 
 /**
+ * The chain that accepts the connections which rules allow between two networks. Their two directions lead through
+ * different hosts, so an answer is recognised only by its ports, and for TCP by its flags.
+ */
+export function joinedChain({ limits }: HostNetworks): string[] {
+  const rules = (limits?.joins ?? []).flatMap(({ from = [], to = [], ports }) =>
+    FAMILIES.flatMap((family) => {
+      const [clients, servers] = [from, to].map((all) => ofFamily(all, family).join(', '));
+      if (clients === '' || servers === '') return [];
+      const ip = HEADER[family];
+      const back = `${ip} saddr { ${servers} } ${ip} daddr { ${clients} }`;
+      const answers = ports === undefined ? ['meta l4proto tcp', 'meta l4proto != tcp'] : portMatches(ports, 'sport');
+      return [
+        ...portMatches(ports).map((port) => `${ip} saddr { ${clients} } ${ip} daddr { ${servers} } ${port} accept`),
+        ...answers.map(
+          (one) => `${back} ${one}${/^(?:meta l4proto )?tcp/.test(one) ? ` ${OPENS_NOTHING}` : ''} accept`,
+        ),
+      ];
+    }),
+  );
+  return chain('joined', rules);
+}
+
+/**
  * Rules that allow connections to machines outside the cluster, which a network's rules never restrict. With an
  * external gateway, those connections cross the bridge.
  */
@@ -148,31 +174,38 @@ export function bridgeRules(wanted: HostNetworks): string[] {
       'accept',
     ]),
     ...chain('answers', [
-      'meta l4proto tcp tcp flags & (syn | ack) != syn accept',
+      `${OPENS_NOTHING} accept`,
       ...perFamily((ip, set) => `${ip} daddr . ${ip} saddr . udp dport . udp sport @${set} accept`),
       ...CONTROL_PACKETS,
     ]),
+    ...joinedChain(wanted),
     ...restricted.flatMap((one) =>
       chain(`rules${suffixOf(one)}`, [
         'jump answers',
         ...outboundRules(one),
         ...(one.allowed ?? []).flatMap(allowRules),
+        'jump joined',
         'drop',
       ]),
     ),
     ...chain('between', anyOf('iifname vmap', ports, ''), 'filter hook forward priority 0'),
-    ...chain('detours', antiBypassRules(restricted), 'filter hook prerouting priority -199'),
+    ...chain(
+      'detours',
+      ['meta pkttype host jump joined', ...antiBypassRules(restricted)],
+      'filter hook prerouting priority -199',
+    ),
   ];
 }
 
 /**
  * Rules for what a host routes:
  * - Other machines reach guests only through forwarded ports.
- * - A network with rules is isolated from other networks. The two directions lead through different hosts, so no host's
- *   rules could see both.
+ * - A network with rules is isolated from other networks, except for the connections in {@link joinedChain}.
  * - The host does not route for a network that has its own router.
+ *
+ * `lastRules` judge the remaining packets.
  */
-export function routedRules(networks: readonly HostNetwork[]): string[] {
+export function routedRules(networks: readonly HostNetwork[], lastRules: readonly string[]): string[] {
   const isolationRules = networks.flatMap((network) => {
     const { bridge } = namesOf(network);
     if (network.allowed === undefined && network.external === undefined) return [];
@@ -192,7 +225,9 @@ export function routedRules(networks: readonly HostNetwork[]): string[] {
     // Between two networks each host sees one direction. Its own firewall must not take that for an error.
     'iifname "n3-br*" oifname "n3-br*" ct state invalid notrack',
     'iifname != "n3-br*" oifname "n3-br*" ct state new drop',
+    'iifname "n3-br*" oifname "n3-br*" jump joined',
     ...isolationRules,
+    ...lastRules,
   ];
   return chain('routed', rules, 'filter hook forward priority -5');
 }

@@ -9,7 +9,9 @@ import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';
 import { familyOf, ofFamily, sharedAddresses, withoutPrefix } from './addresses.ts';
 import { clusterPortRules } from './cluster-ports.ts';
 import { lanRules } from './lan-tables.ts';
+import { exemptAddresses, type HostSituation, routedLimits, tapLimits } from './limit-rules.ts';
 import { namesOf, VXLAN_PORT } from './links.ts';
+import { viewRules } from './name-views.ts';
 import { outsideRules } from './outside-rules.ts';
 import {
   addressAsHex,
@@ -17,6 +19,7 @@ import {
   bridgeRules,
   chain,
   DHCP_OFFERED_ADDRESS,
+  joinedChain,
   ND_TARGET_ADDRESS,
   routedRules,
 } from './rules.ts';
@@ -168,6 +171,7 @@ function bridgeTable(wanted: HostNetworks): string[] {
     ...bridgeRules(wanted),
     ...lanRules(lans),
     ...outsideRules(wanted),
+    ...tapLimits(wanted),
   ];
 }
 
@@ -194,15 +198,19 @@ function portForwardingChains({ ports, networks }: HostNetworks, virtualIpRules:
   ];
 }
 
-/** Returns the masquerading (source NAT) rules of a network. */
-function masqueradeRules({ subnets, gateways, external }: HostNetwork): string[] {
+/** Returns the masquerading (source NAT) rules of a network. Only guests with an `exempt` address keep a low port. */
+function masqueradeRules({ subnets, gateways, external }: HostNetwork, exempt: readonly string[]): string[] {
   return ofFamily(subnets, 'ipv4').flatMap((subnet) => {
     // The answer on a forwarded port must return through the host, and not through the router.
     if (external !== undefined) return [`ct status dnat ip daddr ${subnet} masquerade`];
     if (gateways.length === 0) return [];
+    // Other machines have no route to these guests.
+    const leaves = `ip saddr ${subnet} ip daddr != ${subnet} oifname != "n3-br*"`;
     return [
-      // Other machines have no route to these guests.
-      `ip saddr ${subnet} ip daddr != ${subnet} oifname != "n3-br*" masquerade`,
+      ...anyOf(`${leaves} ip saddr`, exempt, 'masquerade'),
+      // Servers such as NFS take a port below 1024 for the word of the host's root.
+      `${leaves} meta l4proto { tcp, udp, udplite, sctp, dccp } masquerade to :1024-65535`,
+      `${leaves} masquerade`,
       // A guest that uses a port of its host to reach a neighbour must get the answer from the host.
       `ct status dnat ip saddr ${subnet} ip daddr ${subnet} masquerade`,
     ];
@@ -210,9 +218,11 @@ function masqueradeRules({ subnets, gateways, external }: HostNetwork): string[]
 }
 
 /** The sets and chains of the `inet` table, for packets that the host receives or routes. */
-function routedTable(wanted: HostNetworks): string[] {
+function routedTable(wanted: HostNetworks, situation: HostSituation): string[] {
   const { networks, peers, ports, lans = [] } = wanted;
   const cluster = clusterPortRules(wanted);
+  const limits = routedLimits(wanted, situation);
+  const exempt = ofFamily(exemptAddresses(wanted), 'ipv4');
   // Masquerade forwarded ports, because a guest on a bridge of the host would otherwise answer its client directly.
   const lanGuestAddresses = lans.flatMap(({ guests }) => guests.flatMap(({ addresses }) => addresses));
   const lanMasquerade = anyOf(
@@ -235,17 +245,20 @@ function routedTable(wanted: HostNetworks): string[] {
     ),
     ...chain(
       'out',
-      [...cluster.out, ...lanMasquerade, ...networks.flatMap(masqueradeRules)],
+      [...cluster.out, ...lanMasquerade, ...networks.flatMap((network) => masqueradeRules(network, exempt))],
       'nat hook postrouting priority 100',
     ),
     ...portForwardingChains(wanted, cluster.to),
-    ...routedRules(networks),
+    ...joinedChain(wanted),
+    ...limits.lines,
+    ...routedRules(networks, limits.rules),
+    ...viewRules(wanted),
   ];
 }
 
 /** The tables of a host. */
-export function tablesOf(networks: HostNetworks): Tables {
-  const bodies = { bridge: bridgeTable(networks), inet: routedTable(networks) };
+export function tablesOf(networks: HostNetworks, situation: HostSituation): Tables {
+  const bodies = { bridge: bridgeTable(networks), inet: routedTable(networks, situation) };
   const hashChain = `made_${createHash('sha256').update(JSON.stringify(bodies)).digest('hex').slice(0, 16)}`;
   const text = Object.entries(bodies).flatMap(([family, lines]) => [
     `table ${family} ${TABLE} {`,

@@ -9,6 +9,7 @@ import type { DeviceHost } from '../devices/host-needs.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
 import type { HostProbes } from '../host/host-probes.ts';
 import type { SecretDisks } from '../microvm/secrets-link.ts';
+import type { UserFilter } from '../network/user-filter.ts';
 import type { PoolMarks } from '../storage/pools/pool-marks.ts';
 import type { VolumeDriver } from '../storage/volume-driver.ts';
 import type { LiveCluster } from './live/session.ts';
@@ -64,6 +65,8 @@ export interface MicrovmDriverOptions extends BuildSettings {
   >;
   /** What live migrations need of the cluster. */
   readonly cluster?: () => LiveCluster | undefined;
+  /** Keeps guests with user networking from acting as their host. */
+  readonly userFilter?: UserFilter | undefined;
   /** Gives guests their secrets. */
   readonly secrets?: SecretDisks;
   /** The host's hardware for passthrough, and the directory that records which VM has which device. */

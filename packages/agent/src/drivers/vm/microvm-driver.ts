@@ -114,6 +114,7 @@ export class MicrovmDriver implements DriverPort {
   /** Which supervisor starts new processes, and why. */
   readonly choice: SupervisorChoice;
   readonly vmHost: VmHost;
+  readonly userFilter: MicrovmDriverOptions['userFilter'];
   readonly guests: RunningGuests;
   readonly agents: GuestAgents;
   /** The live migrations. */
@@ -144,6 +145,7 @@ export class MicrovmDriver implements DriverPort {
     });
     this.kept = new KeptData({ layout, stateDir, store: options.volumes.store, journal });
     this.choice = choice;
+    this.userFilter = options.userFilter;
     this.vmHost = { layout, hasUnits: choice.kind === 'systemd' };
     this.#barriers = choice.kind === 'systemd' ? new StopBarriers(exec, journal) : undefined;
     const deviceContext = { layout, journal, hasUnits: choice.kind === 'systemd', signal: this.#abort.signal };
@@ -206,7 +208,10 @@ export class MicrovmDriver implements DriverPort {
       switches: this.#switches,
       poolRoom: (pool) => options.volumes.store.room(pool),
       exec,
-      onObserved: (vms) => this.#report(vms),
+      onObserved: (vms) => {
+        options.userFilter?.track(this.processes());
+        this.#report(vms);
+      },
       onError: (error) => log('microvm.observeFailed', { error: String(error) }),
     });
   }
@@ -258,6 +263,7 @@ export class MicrovmDriver implements DriverPort {
       hasUnits: this.vmHost.hasUnits,
       volumes: this.#options.volumes,
       secrets: options.secrets,
+      userFilter: options.userFilter,
       devices: this.#devices,
       agents: this.agents,
       frozen: this.#frozen,

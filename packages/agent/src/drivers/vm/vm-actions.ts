@@ -32,6 +32,7 @@ import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/run
 import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secrets-link.ts';
 import { writeTaps } from '../microvm/taps-file.ts';
 import { reserveVirtiofsFiles } from '../microvm/virtiofs.ts';
+import type { UserFilter } from '../network/user-filter.ts';
 import { attachDeclared, detachDeclared, unmountShares } from '../storage/declared/attach.ts';
 import type { VolumeDriver } from '../storage/volume-driver.ts';
 import type { MachineHost } from './boot/machines.ts';
@@ -42,6 +43,7 @@ import type { Transfers } from './live/transfers.ts';
 import { refusePortsInUse } from './ports/host-ports.ts';
 import { forgetLostLease } from './supervise/run-end.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
+import { unitOf } from './supervise/systemd-supervisor.ts';
 import type { Switches } from './switch/switches.ts';
 import { unlinkOthers } from './used-volumes.ts';
 
@@ -57,6 +59,7 @@ export interface ActionContext extends MachineHost {
   readonly switches?: Switches;
   readonly secrets?: SecretDisks | undefined;
   readonly devices?: VmDevices | undefined;
+  readonly userFilter?: Pick<UserFilter, 'start'> | undefined;
   readonly agents?: Pick<GuestAgents, 'beginKeys'>;
   /** The directory of the fencing watchdog, for the cluster that the host now belongs to. */
   readonly fence: FenceDirectory;
@@ -373,7 +376,10 @@ export class VmActions {
     const { generation, fenced } = vm;
     const stopSeconds = vm.spec.stopTimeoutSeconds;
     const notified = vm.spec.readiness.type === 'notify';
-    await this.#startProcess(vm, runner, { restarts, generation, again, fenced, notified, stopSeconds }, firings);
+    const start = (group?: string) =>
+      this.#startProcess(vm, runner, { restarts, generation, again, fenced, notified, stopSeconds, group }, firings);
+    const { userFilter, hasUnits } = this.#context;
+    await (userFilter?.start(vm, hasUnits ? unitOf(vm.name) : undefined, start) ?? start());
   }
 
   /** Starts the process. If the start fails, the marker keeps its earlier exit and restart history. */

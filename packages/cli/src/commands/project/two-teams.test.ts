@@ -1,6 +1,5 @@
 /** Two teams on one cluster, against the real API and state machine. The test plays the hosts. */
-import { readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readFile } from 'node:fs/promises';
 import { guarded } from '@n3x/agent/access/test-access';
 import { withData } from '@n3x/agent/access/test-data';
 import t, { type Test } from 'tap';
@@ -25,7 +24,6 @@ t.test('the commands of the manual work as typed', async (t) => {
     if (facts !== undefined) lab.must({ type: 'hostReport', hostId, addresses, settings, facts: { ...facts, api } });
   }
   const page = await readFile(PAGE, 'utf8');
-  await writeFile(join(lab.one.directory, 'teams.cedar'), /```cedar\n([^`]+)/.exec(page)?.[1] ?? '');
   const [ofAdmin = [], ofTeam = []] = page
     .split('## What a team does')
     .map((part) => part.match(/(?<=^n3xctl ).+/gm) ?? []);
@@ -39,7 +37,9 @@ t.test('the commands of the manual work as typed', async (t) => {
   t.notMatch(events, /by socket/);
   t.match((await dev('events --project shop -o wide')).stdout, /\(by socket\)/);
   for (const [line, why] of [
-    ['vm create other --project shop', /policy teams forbids it/],
+    ['vm create other --project shop --host-access', /vm\.privileged/],
+    ['vm update web --project shop --host-access', /vm\.privileged/],
+    ['vm create other --project shop --forward 7850:80', /vm\.privileged/],
     ['vm create other --project shop --net network=blog', /vm\.privileged/],
     ['vm create other --project shop --net network=shop --disk 181G', /ask an admin to raise it/],
     ['vm create other --project blog --net network=blog', /needs the role/],

@@ -208,6 +208,7 @@ the other labels. Such a pair also exists for --module and for each repeatable o
     'update',
   )
     .option('--no-disposable', 'remove --disposable')
+    .option('--no-host-access', 'remove --host-access')
     .option('--no-reserve', 'remove --reserve')
     .option('--no-switch', 'remove --switch')
     .option('--no-emulate', 'remove --emulate');

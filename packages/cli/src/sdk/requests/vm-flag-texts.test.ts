@@ -14,6 +14,7 @@ const COMMON = {
   secrets: ['a', 'b'],
   priority: 0,
   disposable: true,
+  hostAccess: true,
   failover: 'restart',
   hostLossGraceSeconds: 90,
   maxLossSeconds: 7200,

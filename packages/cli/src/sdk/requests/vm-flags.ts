@@ -203,6 +203,13 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
       .at('source', 'networks')
       .written({ repeats: true })
       .removedBy('none'),
+    flag('--host-access', "let it act as its host: reach the loopback, the storage network and n3x's ports")
+      .sets(
+        'spec',
+        'hostAccess',
+        one((): true => true),
+      )
+      .removedBy('false'),
   ],
   'Placement:': [
     flag('--zone <zone>', 'run only in this zone; short for --require zone=ZONE')

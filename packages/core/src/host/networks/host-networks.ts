@@ -18,6 +18,7 @@ import {
 import type { StartBlocker } from '../volumes/start-blocker.ts';
 import { clusterPortsOf } from './cluster-ports.ts';
 import { addressOf, connectedInterfaces, dhcpAddressOf, publishedAddress, shapeField } from './connected.ts';
+import { guestLimits, type Member, type Members, membersByNetwork, userVmsOf } from './guest-limits.ts';
 import { lansOf } from './lans.ts';
 import { namesOf } from './names.ts';
 
@@ -85,25 +86,6 @@ function publishedPortsOf(state: ClusterState, hostId: number): PublishedPort[] 
   });
 }
 
-/** A VM with its addresses on one network. */
-interface Member {
-  readonly vm: Vm;
-  readonly addresses: readonly string[];
-}
-
-/** The VMs of all hosts, by network. */
-function membersOf(state: ClusterState): Map<string, Member[]> {
-  const members = new Map<string, Member[]>();
-  for (const vm of state.vms()) {
-    for (const given of vm.allocation.addresses ?? []) {
-      const known = members.get(given.network) ?? [];
-      known.push({ vm, addresses: FAMILIES.flatMap((family) => given[family]?.address ?? []) });
-      members.set(given.network, known);
-    }
-  }
-  return members;
-}
-
 /**
  * Resolves the rules of a network to IP addresses. Every host has the rules for all guests, since both ends filter a
  * packet.
@@ -139,9 +121,12 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
   const connectedNetworks = [...state.table('network').all()].filter(({ spec }) => spec.link !== undefined);
   const self = state.host(hostId);
   const clusterPorts = clusterPortsOf(state, hostId);
-  if (connectedNetworks.length + clusterPorts.length === 0 || self === undefined) return NO_NETWORKS;
+  const userVms = userVmsOf(state, hostId);
+  if (connectedNetworks.length + clusterPorts.length + userVms.length === 0 || self === undefined) return NO_NETWORKS;
+  const members: Members = connectedNetworks.length === 0 ? new Map() : membersByNetwork(state);
+  const limits = guestLimits(state, hostId, { connected: connectedNetworks, members, userVms });
+  if (connectedNetworks.length + clusterPorts.length === 0) return { ...NO_NETWORKS, limits };
   const { guests, gateways } = guestsOf(state, hostId);
-  const members = membersOf(state);
   const networks = connectedNetworks.flatMap((network): HostNetwork | [] => {
     const { name, createdIndex, spec, hosts = [], nameServer } = network;
     // The carrier is the VXLAN or VLAN between the hosts. Networks on a bridge have none, and follow as `lans`.
@@ -188,6 +173,9 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
   const others = [...state.hosts()].filter(({ id }) => id !== hostId);
   const peers = family === undefined ? [] : others.flatMap((host) => addressOf(host, family) ?? []).sort();
   const lans = lansOf(state, self, guests);
+  const tapVms = networks.flatMap((network) => network.guests.flatMap(({ vm }) => state.vm(vm) ?? []));
+  // Without a network of its own, a host has no name server.
+  const askers = networks.length === 0 ? [] : [...new Set([...tapVms, ...userVms])];
   return {
     networks,
     ...(lans.length === 0 ? {} : { lans }),
@@ -195,7 +183,8 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
     local: underlayOf(self),
     peers,
     ports: publishedPortsOf(state, hostId),
-    names: namesOf(state, connectedNetworks),
+    ...namesOf(state, connectedNetworks, askers),
+    limits,
   };
 }
 

@@ -3,7 +3,7 @@
  */
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
-import { allNetworks, type NetworkFacts, NO_NETWORKS, type ObservedNetwork } from '../../ports/networks.ts';
+import { type NetworkFacts, NO_NETWORKS, type ObservedNetwork } from '../../ports/networks.ts';
 import { type Turn, Worker } from '../worker.ts';
 import { AddressReports } from './address-reports.ts';
 import { hostNetworks } from './host-networks.ts';
@@ -30,7 +30,7 @@ export class NetworkWorker extends Worker<'networks'> {
   /** The configuration that was last sent to the port, as JSON. */
   #lastSent: string | undefined;
   #sentIndex = 0;
-  /** Whether the host was told to have any network. */
+  /** Whether the host was told to have any network, or to limit a guest. */
   #hasNetworks = false;
   protected override readonly schedule = {
     pollTicks: 50,
@@ -83,7 +83,7 @@ export class NetworkWorker extends Worker<'networks'> {
     this.#sentIndex = state.index;
     if (text === this.#lastSent) return;
     this.#lastSent = text;
-    this.#hasNetworks = allNetworks(networks).length > 0;
+    this.#hasNetworks = networks !== NO_NETWORKS;
     this.host.ports.networks.keep(networks);
   }
 }

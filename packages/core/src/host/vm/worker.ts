@@ -299,7 +299,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     if (reportInputs.every((part, at) => part === this.#lastReportInputs[at])) return;
     // Until the drivers have reported, keep the facts that the log has. A restart of n3xd must not make the host lose
     // its trunk, its bridges or its fencing watchdog for a moment.
-    const { trunk, bridges, blockedNetworks } = host.facts ?? {};
+    const { trunk, bridges, blockedNetworks, listeners } = host.facts ?? {};
     const fence = isBroken
       ? { works: false, message: problem ?? '' }
       : (this.#hostInfo.facts.fence ?? host.facts?.fence);
@@ -316,6 +316,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
         ...(trunk && { trunk }),
         ...(bridges && { bridges }),
         ...(blockedNetworks && { blockedNetworks }),
+        ...(listeners && { listeners }),
       }),
     };
     const info = { ...this.#hostInfo, facts };

@@ -4,6 +4,7 @@ import t from 'tap';
 import { mirrorBlocker } from '../../host/mirrors/start-blocker.ts';
 import type { CommandResult } from '../command-result.ts';
 import { firstDifference } from '../invariants.ts';
+import { sampleSpec } from '../sample.ts';
 import { ClusterState } from '../state/state.ts';
 import { arbitraryMirrorHistory } from './test-arbitrary.ts';
 import { MirrorLab, there } from './test-cluster.ts';
@@ -20,6 +21,22 @@ await t.test('volumes of a VM share a peer, and peers have room', async (t) => {
     lab.mirror().members.map(({ address }) => address),
     ['192.0.2.1', '192.0.2.2'],
   );
+});
+
+await t.test('DRBD takes no port that a VM publishes, and the popular ones last', async (t) => {
+  const portAfter = (published: number[]) => {
+    const lab = new MirrorLab();
+    const forwards = published.map((port) => ({ hostPort: port, guestPort: port }));
+    const spec = sampleSpec({ source: { kind: 'inline', interfaces: [{ type: 'user' }], forwards } });
+    lab.apply({ type: 'vmCreate', name: 'web', uid: 'uid-web', spec, power: 'stopped' });
+    // The search begins at the index of the log.
+    while (lab.state.index < 270) lab.voters([1, 2, 3]);
+    lab.paired();
+    return lab.mirror().drbd?.port ?? 0;
+  };
+  const first = portAfter([]);
+  t.ok(first >= 7800 && first < 8000, `port ${first}`);
+  t.equal(portAfter([first]), first + 1);
 });
 
 await t.test('a VM without a peer says so, and does not start', async (t) => {

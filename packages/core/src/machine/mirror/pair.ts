@@ -14,6 +14,7 @@ import {
   mirrorName,
   poolEngine,
 } from '../../model/mirror/mirror.ts';
+import { FIRST_MIRROR_PORTS } from '../../model/network/own-ports.ts';
 import { withRoom } from '../../model/placement/reservation.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
@@ -124,14 +125,25 @@ export function choosePairing(
   // A former peer must first delete its old image, because DRBD cannot tell what that image lacks.
   if (state.table('mirror').get(volume.mirror?.name)?.formerPeers?.includes(peer.id) === true)
     return { problem: `${peer.name} has yet to delete its old image` };
-  const used = new Set([...state.table('mirror').all()].map(({ drbd }) => drbd?.port));
-  // The search starts at a different port each time, so that a removed host does not keep connecting to a port that was
-  // reused.
-  for (let tried = 0; tried < MIRROR_PORTS.count; tried++) {
-    const port = MIRROR_PORTS.first + ((state.index + tried) % MIRROR_PORTS.count);
-    if (!used.has(port)) return { peer, port };
-  }
+  const port = freePort(state);
+  if (port !== undefined) return { peer, port };
   return { problem: `the cluster has ${MIRROR_PORTS.count} DRBD volumes, which is the limit: delete one` };
+}
+
+/** A port that no other DRBD volume has. From command format 9 on, also one that no VM publishes. */
+function freePort(state: ClusterState): number | undefined {
+  const used = new Set([...state.table('mirror').all()].map(({ drbd }) => drbd?.port));
+  const avoidsVms = inForce(state, 9);
+  const reservedCount = FIRST_MIRROR_PORTS[1] - FIRST_MIRROR_PORTS[0] + 1;
+  for (const count of avoidsVms ? [reservedCount, MIRROR_PORTS.count] : [MIRROR_PORTS.count]) {
+    // The search starts at a different port each time, so that a removed host does not keep connecting to a port that
+    // was reused.
+    for (let tried = 0; tried < count; tried++) {
+      const port = MIRROR_PORTS.first + ((state.index + tried) % count);
+      if (!used.has(port) && !(avoidsVms && state.indexes.portTaken(port))) return port;
+    }
+  }
+  return undefined;
 }
 
 function freeMinor(state: ClusterState): number {

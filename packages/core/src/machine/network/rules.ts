@@ -6,28 +6,34 @@ import {
   type GuestSelector,
   isEverybody,
   type NetworkRule,
+  namedProject,
   RULES_MAX,
   ruleText,
   selectorWords,
 } from '../../model/network/network-rule.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { projectOf } from '../../model/vm/vm-name.ts';
+import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
 /**
  * Returns the first selector of a rule (`from` or `to`) that matches no VM on the network, or undefined if both match.
+ * From command format 9 on, a `from` that names another project, or a VM of one, may match on any network.
  */
 export function unmatchedSelector(
   state: ClusterState,
   network: string,
   { from, to }: NetworkRule,
 ): GuestSelector | undefined {
-  const matches = (selector: GuestSelector): boolean => {
-    for (const vm of state.vms()) {
-      if (fits(vm, selector) && vm.allocation.addresses?.some((one) => one.network === network)) return true;
-    }
-    return false;
-  };
-  return [from, to].find((selector) => !isEverybody(selector) && !matches(selector));
+  const all = [...state.vms()];
+  const members = all.filter((vm) => vm.allocation.addresses?.some((one) => one.network === network));
+  const project = namedProject(from);
+  const joins = inForce(state, 9) && project !== undefined && members.some(({ name }) => projectOf(name) !== project);
+  const isUnmatched = (selector: GuestSelector, vms: readonly Vm[]) =>
+    !isEverybody(selector) && !vms.some((vm) => fits(vm, selector));
+  if (isUnmatched(from, joins ? all : members)) return from;
+  return isUnmatched(to, members) ? to : undefined;
 }
 
 function hasRule(rules: readonly NetworkRule[] | undefined, rule: NetworkRule): boolean {

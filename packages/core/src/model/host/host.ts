@@ -33,6 +33,8 @@ import { SHORTAGES_MAX, shortageSchema } from './space.ts';
 export const UNRECORDED_MAX = 64;
 /** Maximum number of names in `setAside`. */
 export const SET_ASIDE_MAX = 32;
+/** Maximum number of addresses, and of ports, in `listeners`. */
+export const LISTENERS_MAX = 32;
 const unrecordedSchema = z.array(z.string().max(128)).max(UNRECORDED_MAX);
 
 /**
@@ -101,6 +103,17 @@ export const hostFactsSchema = z.strictObject({
   bridges: since(6, 'omit', z.array(z.string().max(15)).max(BRIDGES_MAX).optional()),
   /** The networks whose VLANs its bridges do not carry. Absent if there are none. */
   blockedNetworks: since(7, 'omit', z.array(blockedNetworkSchema).max(BLOCKED_NETWORKS_MAX).optional()),
+  /** Its addresses on all links, and the ports that its configuration gives to n3xd. Guests are kept from these. */
+  listeners: since(
+    9,
+    'omit',
+    z
+      .strictObject({
+        addresses: z.array(z.string().max(64)).max(LISTENERS_MAX),
+        ports: z.array(z.int().min(1).max(65_535)).max(LISTENERS_MAX),
+      })
+      .optional(),
+  ),
   /** Its hardware as of the start of its n3xd. Absent from older builds. */
   hardware: since(6, 'omit', hostHardwareSchema.optional()),
   /** Its remote API. Absent if it does not listen. */

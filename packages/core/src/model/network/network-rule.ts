@@ -62,6 +62,11 @@ export function isEverybody({ vm, project, labels }: GuestSelector): boolean {
   return vm === undefined && project === undefined && Object.keys(labels ?? {}).length === 0;
 }
 
+/** The project that a selector names, itself or through a VM. Only such a `from` admits VMs from other networks. */
+export function namedProject({ vm, project }: GuestSelector): string | undefined {
+  return project ?? (vm === undefined ? undefined : projectOf(vm));
+}
+
 /** Whether the rule lets everybody open every connection to the VMs. */
 export function opensAll({ from, to, outside, ports }: NetworkRule): boolean {
   return isEverybody(from) && isEverybody(to) && outside === undefined && ports === undefined;

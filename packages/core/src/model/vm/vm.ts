@@ -96,6 +96,11 @@ export const vmSpecSchema = z
      * an inline source without volumes.
      */
     disposable: z.boolean().optional(),
+    /**
+     * Lets the guest use the network as its host: low source ports, n3x's ports, and the storage and cluster networks.
+     * With user networking also the host's loopback, and all networks of VMs.
+     */
+    hostAccess: since(9, 'refuse', z.literal(true).optional()),
     /** Paths that have the same data on all hosts. Images and shares below them do not keep the VM on its host. */
     sharedStorage: since(8, 'refuse', z.array(placePathSchema).min(1).max(PLACES_MAX).optional()),
     /**
@@ -597,6 +602,11 @@ export function isWatched({ spec, fenceChange }: Vm): boolean {
 /** The priority of a VM, which decides which VMs it may preempt. */
 export function vmPriority(vm: Vm): number {
   return vm.spec.priority ?? 0;
+}
+
+/** Whether n3x gives the guest user networking. That of a user's own flake or module does not count. */
+export function hasUserNetworking({ source }: VmSpec): boolean {
+  return source.kind === 'inline' && source.interfaces.some(({ type }) => type === 'user');
 }
 
 /** Whether a spec is marked disposable, or declares no data. Its Nix modules may still declare some: see `vm-data.ts`. */

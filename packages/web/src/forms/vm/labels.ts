@@ -55,6 +55,7 @@ const FLAG_TEXTS: Readonly<Record<string, readonly [label: string, hint?: string
   sharedStorage: ['Paths that all hosts share'],
   backupExclude: ['Places that backups may lack'],
   reserve: ['Keep its vCPUs and memory while it is stopped'],
+  hostAccess: ['It may use the network as its host'],
   disposable: ['Its disks are disposable'],
   failover: [
     'If its host fails',

@@ -9,7 +9,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { closeSync, constants as fsConstants } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { Readable, type Writable } from 'node:stream';
 import { NO_LEASE } from '@n3x/core/ports/driver';
 import { CLOSED_MODE } from '../../../base/close-file.ts';
@@ -25,6 +25,7 @@ import {
 } from '../../../base/exec.ts';
 import { DriverFailure, FileRefused, noLeaseText } from '../../../base/failure.ts';
 import { exists } from '../../../base/files.ts';
+import { inlineScript } from '../../../base/inline-script.ts';
 import { CONSOLE_LOG_LIMIT, rotateInPlace, type TailOptions, tailLogs } from '../../../base/log-file.ts';
 import {
   findMarkedProcess,
@@ -41,6 +42,7 @@ import { type ForeignProcess, findForeignProcesses } from '../../microvm/foreign
 import type { Layout } from '../../microvm/layout.ts';
 import { type Marker, type Run, type StartCause, withStart } from '../../microvm/marker.ts';
 import { startVirtiofs, stopVirtiofs } from '../../microvm/virtiofs.ts';
+import { joinGroup } from '../../network/control-groups.ts';
 import {
   beginConsole,
   CONSOLE_INPUT,
@@ -62,6 +64,7 @@ const HELPER_TIMEOUT_MS = 30_000;
 /** Time in ms for processes to end after SIGTERM and after SIGKILL. */
 const GRACE_MS = { SIGTERM: 5_000, SIGKILL: 10_000 } as const;
 const POLL_MS = 50;
+const AWAIT_GROUP = inlineScript(new URL('await-group.sh', import.meta.url));
 
 /** Scripts that run before the VM, each with the script that undoes it. These are microvm.nix's helper units. */
 const HELPERS = [
@@ -144,9 +147,10 @@ export class DirectSupervisor implements Supervisor {
       const mark = cause.fenced ? this.#options.fence.environment : {};
       await startVirtiofs(this.#layout, name, runner, run.id, mark);
       await input;
-      const { child, refusal } = await this.#spawn(name, runner, run.id, cause.fenced);
+      const { child, refusal } = await this.#spawn(name, runner, run.id, cause);
       if (refusal !== '') throw new DriverFailure(NO_LEASE, noLeaseText(name), true);
       const pid = child.pid ?? 0;
+      if (cause.group !== undefined) await moveOrKill(cause.group, pid);
       const startTicks = (await readProcess(pid))?.startTicks ?? null;
       await this.#layout.updateMarker(name, (marker) => ({ ...marker, run: { ...run, pid, startTicks } }));
       this.#children.add(run.id);
@@ -346,11 +350,12 @@ export class DirectSupervisor implements Supervisor {
     name: string,
     runner: string,
     runId: string,
-    fenced: boolean,
+    { fenced, group }: StartCause,
   ): Promise<{ readonly child: ChildProcess; readonly refusal: string }> {
     const { environment, fence } = this.#options;
     const directory = this.#layout.directory(name);
-    const program = withConsole(directory, join(runner, 'bin/microvm-run'));
+    const run = withConsole(directory, join(runner, 'bin/microvm-run'));
+    const program: [string, ...string[]] = group === undefined ? run : [...AWAIT_GROUP, basename(group), ...run];
     const mark = fenced ? fence.environment : {};
     const log = join(directory, CONSOLE_LOG);
     // The VM itself keeps its input pipe open for writing. So its standard input never ends, and n3xd may come and go.
@@ -486,5 +491,15 @@ export class DirectSupervisor implements Supervisor {
       if (await this.#waitGone(name, runId, () => deadline)) return;
     }
     throw new DriverFailure('StopFailed', `process ${pid} of ${name} does not end, even after SIGKILL`, true);
+  }
+}
+
+/** Moves a new process into its control group. If that fails, the process must not wait for it. */
+async function moveOrKill(group: string, pid: number): Promise<void> {
+  try {
+    await joinGroup(group, pid);
+  } catch (error) {
+    signalGroup(pid, 'SIGKILL');
+    throw error;
   }
 }

@@ -509,6 +509,6 @@ export class SystemdSupervisor implements Supervisor {
   }
 }
 
-function unitOf(name: string): string {
+export function unitOf(name: string): string {
   return `microvm@${name}.service`;
 }

@@ -2,7 +2,7 @@
 import { hostNetworks } from '@n3x/core/host/networks/host-networks';
 import { needsNoNetworking } from '@n3x/core/ports/networks';
 import { findHindrance } from '../../../drivers/network/other-firewalls.ts';
-import { run } from '../../../drivers/network/programs.ts';
+import { call, run } from '../../../drivers/network/programs.ts';
 import { bad, ok, shellWord, unknown, warn } from '../survey/check-result.ts';
 import type { Check } from '../survey/survey.ts';
 
@@ -21,7 +21,9 @@ function droppingChains(ruleset: string, hook: string): { place: string; rules: 
  * Reads the nftables rules, and reports those that block forwarding, DHCP or DNS for VMs, with a command that fixes
  * each.
  */
-export const firewall: Check = async ({ subject: { running, exec }, host }) => {
+export const firewall: Check = async ({ subject: { running, exec, config }, host }) => {
+  if (config.network.filterUserNetworking && (await call(exec, ['nft', '--version'])).spawnError === 'ENOENT')
+    return [bad('n3xd does not find nft, so VMs with user networking cannot start', 'apt-get install nftables')];
   if (running === undefined) return [unknown('only a running n3xd knows the networks of this host')];
   const wanted = running.state && hostNetworks(running.state, host?.id);
   if (wanted === undefined || needsNoNetworking(wanted)) return [ok('this host has no bridges of n3x')];

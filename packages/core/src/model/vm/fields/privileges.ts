@@ -5,6 +5,7 @@
  */
 
 import { pastedWord } from '../../../base/shell-word.ts';
+import { isFixedPort, isInRange, NAME_VIEW_PORTS } from '../../network/own-ports.ts';
 import { DEFAULT_READINESS, type Probe } from '../health.ts';
 import type { VmSpec } from '../vm.ts';
 import type { Forward, GuestModule, Interface } from '../vm-source.ts';
@@ -61,7 +62,7 @@ export function* checkInterfaces(interfaces: readonly Interface[], approvals: Ap
 
 /** Whether a host port may belong to the host's own services, or to n3x. */
 function isReserved(port: number): boolean {
-  return port < 1024 || (port >= 7420 && port <= 7449);
+  return port < 1024 || isFixedPort(port) || isInRange(port, NAME_VIEW_PORTS);
 }
 
 /** Checks for forwards that take a port of the cluster's virtual IP, or a reserved port of the host. */
@@ -79,6 +80,11 @@ export function* checkProbe(probe: Probe | undefined): Generator<string> {
   if (DEFAULT_READINESS.type === 'console' && probe.pattern === DEFAULT_READINESS.pattern) return;
   // Only repetitions and groups can make a match take long.
   if (/[*+?{(]/.test(probe.pattern)) yield 'Its console pattern could keep the host busy: use plain text';
+}
+
+/** Checks for a guest that may use the network as its host. */
+export function checkHostAccess(hostAccess: true | undefined): string[] {
+  return hostAccess === true ? ['With --host-access, its guest could act as its host'] : [];
 }
 
 /** Checks for a priority above the default, which can preempt other VMs. */

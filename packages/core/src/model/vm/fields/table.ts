@@ -15,6 +15,7 @@ import { clonedForwards, clonedInterfaces, clonedLabels, clonedVolumes, leftOutA
 import { type Change, fieldsOf, type Rows, type SpecObstacle, type VmField } from './field.ts';
 import {
   checkForwards,
+  checkHostAccess,
   checkInput,
   checkInterfaces,
   checkModules,
@@ -154,6 +155,7 @@ const SPEC_ROWS: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   stopTimeoutSeconds: { ...POLICY, test: () => 1 },
   switch: POLICY,
   priority: { ...POLICY, privileged: checkPriority },
+  hostAccess: { ...POLICY, privileged: checkHostAccess },
   reserve: POLICY,
   disposable: POLICY,
   backupExclude: POLICY,
