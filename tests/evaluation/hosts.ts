@@ -8,7 +8,7 @@ const PROXY = 'http://proxy.example.org:3128';
 
 /** All kinds of pool, with microvm.nix's host module, nftables and a proxy. */
 const FULL = `microvm.nixosModules.host {
-  networking = { hostId = "01234567"; nftables.enable = true; proxy.default = "${PROXY}"; };
+  networking = { hostId = "01234567"; nftables = { enable = true; flushRuleset = true; }; proxy.default = "${PROXY}"; };
   boot.supportedFilesystems.zfs = true;
   systemd.services.nix-daemon.serviceConfig.OOMScoreAdjust = lib.mkDefault 250;
   systemd.slices.system.sliceConfig.MemoryMin = lib.mkDefault "64M";
@@ -91,6 +91,9 @@ export function hostItems(): Item[] {
           hasSoftdog = builtins.elem "softdog" config.boot.kernelModules;
           device = config.systemd.settings.Manager.WatchdogDevice;
           ranges = config.networking.firewall.allowedTCPPortRanges;
+          afterFlush = config.networking.nftables.extraDeletions;
+          lastSteps = with config.systemd.services.nftables.serviceConfig;
+            map (steps: lib.hasInfix "/run/n3x/tables/*.exact" (toString (lib.last steps))) [ ExecStart ExecReload ];
           hidesGuests = lib.any (one: one.name or "" == "12-n3x-pools.rules") config.boot.initrd.services.udev.packages
             && lib.hasInfix "global_filter" config.boot.initrd.systemd.contents."/etc/lvm/lvm.conf".text;
         }`;
@@ -100,6 +103,8 @@ export function hostItems(): Item[] {
           hasSoftdog: true,
           device: '/dev/watchdog-hardware',
           ranges: [],
+          afterFlush: 'include "/run/n3x/tables/*.nft"',
+          lastSteps: [true, true],
           hidesGuests: true,
         };
         deepEqual(await evaluateSystem(nix, host(FULL), {}, asked), expected);

@@ -26,6 +26,7 @@ export class Teams {
   constructor() {
     const { state } = this.#cluster;
     this.#cluster.join('n2');
+    this.#cluster.members([1, 2]);
     for (const { id, settings, facts } of [...state.hosts()]) {
       if (facts === undefined) continue;
       const listeners = { addresses: [`192.0.2.${id}`, `192.0.2.1${id}`], ports: [9500] };

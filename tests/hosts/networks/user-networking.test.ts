@@ -66,7 +66,6 @@ await inOwnNetwork(t, import.meta.url, async (t) => {
     if (code !== 0) throw new Error(`${line}: ${stderr}`);
   };
   await before('cluster init');
-  await before('cluster set lease-ttl=60s');
   const neighbours = new Map<string, string>();
   for (const [at, project] of ['shop', 'blog'].entries()) {
     await before(`project create ${project}`);

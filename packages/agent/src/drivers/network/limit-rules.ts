@@ -10,7 +10,7 @@ import {
   type HostNetworks,
   NO_LIMITS,
 } from '@n3x/core/ports/networks';
-import { ofFamily } from './addresses.ts';
+import { ofFamily, sharedAddresses, withoutPrefix } from './addresses.ts';
 import { namesOf } from './links.ts';
 import { anyOf, chain, HEADER, OPENS_NOTHING, portMatches } from './rules.ts';
 import type { Surroundings } from './surroundings.ts';
@@ -25,6 +25,7 @@ export const TUNNEL_MARK = '0x6e3376';
 
 /** Accepts a TCP packet that opens no connection. Nearly all traffic ends at this rule. */
 export const ACCEPT_OPEN_TCP = `${OPENS_NOTHING} accept`;
+const ACCEPT_ESTABLISHED = 'ct state established,related accept';
 export const TO_NAME_SERVER = 'meta l4proto { tcp, udp } th dport 53';
 
 /** One rule for each IP version that these addresses have. `field` is `saddr` or `daddr`. */
@@ -97,6 +98,10 @@ export function tapLimits(wanted: HostNetworks): string[] {
   const withUserNetworking = networks
     .flatMap((one) => one.guests)
     .filter(({ vm }) => limits.userGuests.some(({ name }) => name === vm));
+  const localPlaces = [
+    ...byAddress('daddr', [...networks.flatMap(sharedAddresses).map(withoutPrefix), 'fe80::/10'], ''),
+    'meta pkttype { broadcast, multicast }',
+  ];
   const strangerRules = lans.flatMap(({ allowed, members = [] }) => {
     if (allowed === undefined) return [];
     const open = allowed.filter(({ from }) => from === undefined);
@@ -108,7 +113,7 @@ export function tapLimits(wanted: HostNetworks): string[] {
     ];
   });
   return [
-    ...chain('own_ports', ownPortRules(wanted, ['ip6 daddr fe80::/10'], 'drop')),
+    ...chain('own_ports', ownPortRules(wanted, localPlaces, 'drop')),
     ...chain(
       'tap_limits',
       [
@@ -165,11 +170,7 @@ export function routedLimits(
   wanted: HostNetworks,
   { surroundings, guardedLinks }: HostSituation,
 ): { lines: string[]; rules: string[] } {
-  const passes = [
-    ACCEPT_OPEN_TCP,
-    'ct direction reply accept',
-    ...byAddress('saddr', exemptAddresses(wanted), 'accept'),
-  ];
+  const passes = [ACCEPT_ESTABLISHED, ...byAddress('saddr', exemptAddresses(wanted), 'accept')];
   const resolvers = [...surroundings.resolvers, ...wanted.networks.flatMap(({ dns }) => dns)];
   const projects = projectRules(wanted);
   const strangers = guardedLinks.map(({ name, isBridge }) =>
@@ -200,9 +201,7 @@ export function routedLimits(
     rules: [
       ...projects.rules,
       'iifname "n3-br*" oifname != "n3-br*" goto leaving',
-      ...(strangers.length === 0
-        ? []
-        : ['oifname "n3-br*" accept', 'ct state established,related accept', ...strangers]),
+      ...(strangers.length === 0 ? [] : ['oifname "n3-br*" accept', ACCEPT_ESTABLISHED, ...strangers]),
     ],
   };
 }
