@@ -117,8 +117,10 @@ async function othersRoute({ links }: FoundLinks, ruleset: string): Promise<bool
  */
 export async function takeBackForwarding(exec: Exec, found: FoundLinks, wanted: HostNetworks): Promise<boolean> {
   if (!needsForwarding(wanted) || (await settingOf(ALL)) === OFF) return false;
-  const routed = await call(exec, ['nft', '--terse', 'list', 'chain', 'inet', TABLE, 'routed']);
-  if (routed.code !== 0 || routed.stdout.includes('goto leaving')) return false;
+  const hasChain = async (name: string) =>
+    (await call(exec, ['nft', '--terse', 'list', 'chain', 'inet', TABLE, name])).code === 0;
+  // Their tables lack the chain `leaving`.
+  if (!(await hasChain('routed')) || (await hasChain('leaving'))) return false;
   const ruleset = await call(exec, ['nft', '--terse', 'list', 'ruleset']);
   if (ruleset.code !== 0 || (await othersRoute(found, ruleset.stdout))) return false;
   await writeFile(fileOf(ALL), OFF);
