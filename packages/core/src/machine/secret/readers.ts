@@ -67,7 +67,8 @@ function entitledHosts(state: ClusterState, secret: Readable, uses: SecretUses):
   const atWork = target === undefined ? [] : hostsAtWork(state, target.name);
   const named = secret.hosts === 'all' ? [] : secret.hosts.flatMap((name) => state.hostByName(name) ?? []);
   const others = [
-    ...[...ofVms, ...atWork].map((id) => state.host(id)),
+    ...[...ofVms].map((id) => state.host(id)),
+    ...atWork.map((id) => state.host(id)),
     ...named.filter((one) => isForHost(secret, one)),
   ];
   return [...new Set([...nonAgentHosts(state), ...others])]
