@@ -112,7 +112,8 @@ t.test('keys stay as they are, and other access returns only if it is still ther
     t.strictSame(withPresentAccess(of('a'), of('a', 'bb')), of('a'), `${kind}: added`);
   }
   t.strictSame(keysOf(withPresentAccess(specWith({ sshKeys: [ANN] }), specWith({ sshKeys: [ANN, BOB] }))), [ANN, BOB]);
-  t.strictSame(withPresentAccess(specWith({ sshKeys: [BOB] }, { secrets: ['a'] }), specWith({})), specWith({}));
+  const open = specWith({ sshKeys: [BOB] }, { secrets: ['a'], hostAccess: true });
+  t.strictSame(withPresentAccess(open, specWith({})), specWith({}));
 });
 
 t.test('an earlier spec that cannot have the present access is refused', async (t) => {

@@ -155,7 +155,7 @@ const SPEC_ROWS: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   stopTimeoutSeconds: { ...POLICY, test: () => 1 },
   switch: POLICY,
   priority: { ...POLICY, privileged: checkPriority },
-  hostAccess: { ...POLICY, privileged: checkHostAccess },
+  hostAccess: { ...POLICY, keepsAccess: (earlier) => earlier === true, privileged: checkHostAccess },
   reserve: POLICY,
   disposable: POLICY,
   backupExclude: POLICY,
