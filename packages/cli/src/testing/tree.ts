@@ -39,6 +39,9 @@ export function writeExampleFiles(cwd: string): void {
   for (const folder of ['home', 'site', 'cluster']) mkdirSync(join(cwd, folder));
   writeFileSync(join(cwd, 'cluster/all.yaml'), 'collection: shop\n');
   writeFileSync(join(cwd, 'allowed_signers'), 'me@example.org ssh-ed25519 AAAA\n');
+  writeFileSync(join(cwd, 'id_backup'), 'a private key\n');
+  writeFileSync(join(cwd, 'known_hosts'), 'vault.example.org ssh-ed25519 AAAA\n');
+  writeFileSync(join(cwd, 's3.env'), 'AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=key\n');
   writeFileSync(join(cwd, 'postgres.nix'), '{ }\n');
   writeFileSync(join(cwd, 'rules.cedar'), 'permit(principal, action, resource);\n');
   writeFileSync(join(cwd, 'project.json'), '{"name": "shop"}\n');

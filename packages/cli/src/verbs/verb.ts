@@ -66,8 +66,8 @@ function acceptUsualFlags(verb: Command): void {
   if (has('-f, --follow')) acceptFlag(verb, '--watch', 'follow');
   // A verb that runs a command gets neither of these, because that command may have such a flag itself.
   if (verb.registeredArguments.some((one) => one.name() === 'command')) return;
-  // A verb with verbs of its own would take the flag away from them.
-  if (!has('--yes') && verb.commands.length === 0)
+  // A verb with verbs of its own would take the flag away from them. For the manual, it is a word to search.
+  if (!has('--yes') && verb.commands.length === 0 && verb.name() !== 'manual')
     acceptFlag(verb, '-y, --yes').on('option:yes', () => CONSENTED.add(verb));
   acceptFlag(verb, '--json', 'output', 'json');
 }

@@ -5,6 +5,7 @@ import { type Declaration, declarationSchema } from '@n3x/core/api/collection-ro
 import type { SetView } from '@n3x/core/api/set-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { overlaps, parseSubnet } from '@n3x/core/model/network/ip';
+import { K3S_STOP_SECONDS } from '@n3x/core/model/vm/boot-limits';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 import type { Context } from '../../invocation/context.ts';
 import { stringify } from '../../output/yaml.ts';
@@ -97,10 +98,9 @@ async function templateOf(
     start: true,
     net: [network],
     ready: `http:${STATE_PORT}`,
-    // Containers ignore the first signal of a shutdown, and systemd waits 90 s for them. `stopTimeout` allows for that.
     readyTimeout: '10m',
     healthTimeout: '12s',
-    stopTimeout: '2m',
+    stopTimeout: `${K3S_STOP_SECONDS}s`,
     /** A server needs both tokens, and an agent only its own. */
     secret: (role === 'server' ? ROLES : [role]).map((one) => nameInProject(secret(one))),
     ...(port !== undefined && { forward: [`${port}:${API_PORT},cluster`] }),

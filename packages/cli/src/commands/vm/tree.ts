@@ -93,6 +93,8 @@ A path given as a flake must exist at the same place on the host that builds the
   add({
     name: 'start',
     description: 'start VMs',
+    // The start of an original stops its copy.
+    destructive: true,
     work: { until: 'the guests have booted' },
     examples: ['n3xctl vm start web --wait', 'n3xctl vm start web db'],
     notes:

@@ -238,7 +238,8 @@ t.test('reports are made once', (t) => {
   host.settle();
   const told = { reports: [], removed: [], built: [], dataFound: [], ports: [], sources: [], live: [], confirmed: [] };
   const order = { startWaits: [], restarting: [], stopWaits: [] };
-  t.same(host.look(), { ...told, ...order, actions: [], thaw: [], freezeWaits: [], unwanted: [] });
+  const recovery = { ranHere: [], compared: [] };
+  t.same(host.look(), { ...told, ...order, ...recovery, actions: [], thaw: [], freezeWaits: [], unwanted: [] });
   t.end();
 });
 

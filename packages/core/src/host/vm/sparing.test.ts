@@ -89,6 +89,13 @@ t.test('a guest without data, one with its own limit and a crashed one are kille
   }
 });
 
+t.test('the limit that `k3s create` gives to its nodes kills none', async (t) => {
+  const { host } = withDeafGuest({ stopTimeoutSeconds: 120, labels: { 'n3x/k3s-server': 'lab' } });
+  host.cluster.apply(STOP);
+  host.settle();
+  t.match(host.vm().status, { phase: /^running$/, reason: /^StopIgnored$/ });
+});
+
 t.test('a paused guest is spared', async (t) => {
   const { host, guest, survives } = withDeafGuest();
   Object.assign(guest() ?? {}, { runState: 'paused' });

@@ -5,7 +5,7 @@
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isLeaving, moveOf, preemptedBy } from '../../model/move/move.ts';
-import { IMAGE_VM_TIMEOUTS } from '../../model/vm/boot-limits.ts';
+import { IMAGE_VM_TIMEOUTS, K3S_STOP_SECONDS } from '../../model/vm/boot-limits.ts';
 import { IGNORED_STOPS_SINCE, STOP_IGNORED, stopFirstText } from '../../model/vm/ignored-stop.ts';
 import { bootOf, type Vm, type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm/vm.ts';
 import { unsavedPlaces } from '../../model/volume/vm-data.ts';
@@ -29,8 +29,9 @@ function hasData(vm: Vm): boolean {
 }
 
 /** Whether the user has chosen a time limit. A spec does not tell a default from the same value that was written out. */
-function hasOwnLimit({ source, stopTimeoutSeconds: seconds }: VmSpec): boolean {
+function hasOwnLimit({ source, labels, stopTimeoutSeconds: seconds }: VmSpec): boolean {
   if (seconds === vmSpecSchema.shape.stopTimeoutSeconds.def.defaultValue) return false;
+  if (seconds === K3S_STOP_SECONDS && (labels['n3x/k3s-server'] ?? labels['n3x/k3s-agent']) !== undefined) return false;
   return bootOf(source) === undefined || seconds !== IMAGE_VM_TIMEOUTS.stopTimeoutSeconds;
 }
 

@@ -22,6 +22,9 @@ export const USER_DATA_MAX = 65_536;
 /** Default timeouts of an image-based VM. They are long because Home Assistant OS allows itself 420 s to shut down. */
 export const IMAGE_VM_TIMEOUTS = { readyTimeoutSeconds: 300, stopTimeoutSeconds: 480 } as const;
 
+/** The stop timeout of a node of k3s. Containers ignore the first signal of a shutdown, and systemd waits 90 s for them. */
+export const K3S_STOP_SECONDS = 120;
+
 /** Name of the volume that `--disk` creates. */
 export const ROOT_VOLUME = 'root';
 /**

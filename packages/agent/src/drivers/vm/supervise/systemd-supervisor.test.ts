@@ -211,7 +211,10 @@ t.test('a spared guest that does not obey keeps running, and systemd gets no sto
   await writeFile(layout.path('web', 'deaf'), '');
   await supervisor.start('web', runner, cause(0));
   const main = await pid();
-  await t.rejects(supervisor.stop('web', 300, undefined, true), { reason: 'StopIgnored', message: /did not shut down/ });
+  await t.rejects(supervisor.stop('web', 300, undefined, true), {
+    reason: 'StopIgnored',
+    message: /did not shut down/,
+  });
   t.match(await supervisor.inspect('web', await marker()), { pid: main });
   t.notMatch(await readFile(join(directory, 'calls'), 'utf8'), /^(stop|kill) /m);
   await supervisor.stop('web', 0);

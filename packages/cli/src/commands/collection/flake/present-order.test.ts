@@ -32,10 +32,10 @@ async function after(...changes: object[]): Promise<string> {
 /** Texts of flags, each with its name and its entry. */
 const FORMS = {
   volumes: {
-    'a:64': ['a', { size: 64 }],
+    'a:64M': ['a', { size: 64 }],
     'b:1G:/b': ['b', { size: '1G', mountPoint: '/b' }],
-    'd10:64': ['d10', { size: 64 }],
-    'd9:64': ['d9', { size: 64 }],
+    'd10:64M': ['d10', { size: 64 }],
+    'd9:64M': ['d9', { size: 64 }],
   },
   net: {
     lan: ['lan', {}],
@@ -87,7 +87,7 @@ t.test(
 t.test('new entries come last, or take the place of one that has gone', async (t) => {
   const volume = { size: 64 };
   t.equal(await after({ volumes: { m: volume } }, { volumes: { z: volume, m: volume, a: volume } }), 'm a z');
-  t.equal(await after({ volumes: ['m:64'] }, { volumes: ['m:64'], disk: '1G' }), 'm root');
+  t.equal(await after({ volumes: ['m:64M'] }, { volumes: ['m:64M'], disk: '1G' }), 'm root');
   const booted = { iso: 'installer', volumes: { m: volume } };
   t.equal(await after(booted, { ...booted, disk: '1G', tpm: true }), 'root m n3x-efi n3x-tpm');
   const net = { eth0: { network: 'z' }, eth1: { network: 'y' } };
@@ -98,7 +98,7 @@ t.test('new entries come last, or take the place of one that has gone', async (t
 t.test('an order that the options name counts', async (t) => {
   t.equal(await after({ net: ['a', 'b'] }, { net: ['b', 'a'] }), 'b a');
   t.equal(await after({ net: ['a', 'b'] }, { net: { a: {}, b: { order: 1 } } }), 'b a');
-  t.equal(await after({ volumes: ['a:64', 'b:64'] }, { volumes: ['b:64', 'a:64'] }), 'b a', 'which a plan refuses');
+  t.equal(await after({ volumes: ['a:64M', 'b:64M'] }, { volumes: ['b:64M', 'a:64M'] }), 'b a', 'which a plan refuses');
 });
 
 t.test('the rules of a network keep their order', async (t) => {
