@@ -95,7 +95,7 @@ t.test('links, files and strangers', async (t) => {
 t.test("the browser gets its own link, and the page has the user's permissions", async (t) => {
   const { one, remote, user, vm, must } = await guarded(t);
   for (const name of ['shop.web', 'blog.web']) vm(name, undefined, 2);
-  const grant = { role: 'operator', project: 'shop' } as const;
+  const grant = { role: 'member', project: 'shop' } as const;
   const browser = join(one.directory, 'browser');
   writeFileSync(browser, 'echo "$1$N3X_TOKEN" >"$0.link"');
   const env = { N3X_SOCKET: remote, N3X_TOKEN: user('ann', grant).text, BROWSER: `/bin/sh ${browser}` };
@@ -130,6 +130,7 @@ t.test('--read-only', async (t) => {
   }
   for (const path of ['file', 'files']) t.equal(await status('GET', `/v1/backups/${path}?backup=web`), 403, path);
   t.equal(await status('POST', '/v1/recovery-key/draw'), 403);
+  t.equal(await status('GET', '/v1/backup-targets/nas/key'), 403);
   t.equal(await status('GET', '/v1/vms/web/placement'), 200);
   t.match(await attach('../images/disk/upload').shows(/./), 'this web UI is read-only');
   const { socket, shows } = attach('web/console');
