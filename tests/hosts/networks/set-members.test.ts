@@ -34,7 +34,7 @@ async function inside(t: Test): Promise<void> {
     return JSON.parse(await client.must(process.execPath, '-e', script));
   };
   let round = 0;
-  const keep = async (members: readonly TestGuest[], guests = [a.link, b.link], elsewhere: typeof guests = []) => {
+  const keep = async (members: readonly TestGuest[], guests = [a.link, b.link]) => {
     const addresses = members.flatMap(({ link }) => link.addresses);
     const mark = `round${++round}.lan`;
     host.keep({
@@ -43,7 +43,7 @@ async function inside(t: Test): Promise<void> {
       peers: [],
       ports: [],
       names: [
-        ...[...guests, ...elsewhere].map((one) => ({ name: `${one.vm}.lan`, addresses: one.addresses })),
+        ...guests.map((one) => ({ name: `${one.vm}.lan`, addresses: one.addresses })),
         { name: 'web.lan', addresses },
         { name: mark, addresses: ['10.7.0.99'] },
       ],
@@ -97,9 +97,7 @@ async function inside(t: Test): Promise<void> {
     await a.must('ip', 'link', 'set', 'eth0', 'address', mac);
     await keep([b], [b.link, { ...a.link, vm: 'next', mac }]);
     t.match(await lease(), 'lease of 10.7.0.2 obtained', 'the next guest still gets that address');
-    t.same(await ask("resolve4('next')"), ['10.7.0.2']);
-    await keep([b], [b.link], [{ ...a.link, vm: 'far' }]);
-    t.notSame(await ask("resolve4('next')"), ['10.7.0.2'], 'its short name does not lead to the next owner');
+    t.notSame(await ask("resolve4('next')"), ['10.7.0.2'], 'a lease gives no name');
   });
 }
 

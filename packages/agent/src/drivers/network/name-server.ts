@@ -34,7 +34,6 @@ export class NameServer {
     this.#paths = {
       hosts: inside('hosts'),
       reservations: inside('reservations'),
-      options: inside('options'),
       pid: inside('pid'),
       user: 'nobody',
     };
@@ -74,10 +73,7 @@ export class NameServer {
     await mkdir(this.#directory, { recursive: true, mode: 0o755 });
     const isConfigChanged = await this.#write('config', files);
     const hasStaleLeases = await this.#recordEndedReservations(files);
-    let needsReload = false;
-    for (const name of ['hosts', 'reservations', 'options'] as const) {
-      if (await this.#write(name, files)) needsReload = true;
-    }
+    const needsReload = [await this.#write('hosts', files), await this.#write('reservations', files)].includes(true);
     const pid = await this.#pid();
     if (pid !== undefined && !isConfigChanged && !hasStaleLeases) {
       if (needsReload) signalProcess(pid, 'SIGHUP');

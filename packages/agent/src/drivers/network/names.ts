@@ -10,23 +10,17 @@ import type { HostNetwork, HostNetworks, NameView } from '@n3x/core/ports/networ
 import { nameServerOf } from './addresses.ts';
 import { LINK_PREFIX, namesOf } from './links.ts';
 
-/** RFC 2132, 3.14. */
-const HOST_NAME_OPTION = 12;
-
 /** The content of the files. A change of `config` needs a new process, a change of the others a signal. */
 export interface NameFiles {
   readonly config: string;
   readonly hosts: string;
   readonly reservations: string;
-  /** The DHCP options of single guests. */
-  readonly options: string;
 }
 
 /** The paths and settings that the configuration needs. */
 export interface NameServerSettings {
   readonly hosts: string;
   readonly reservations: string;
-  readonly options: string;
   readonly pid: string;
   /** The user that the server runs as. */
   readonly user: string;
@@ -91,26 +85,25 @@ export function nameFiles(wanted: HostNetworks, places: NameServerSettings): Nam
     `interface=${LINK_PREFIX}br*`,
     'except-interface=lo',
     `dhcp-hostsfile=${places.reservations}`,
-    `dhcp-optsfile=${places.options}`,
     'dhcp-ignore=tag:!known',
-    // dnsmasq would resolve the name of a lease for everybody. So a guest gets its name only as an option.
+    // A lease tells a guest its host name. dnsmasq would also resolve that name, so keep it in a domain that nobody
+    // asks for. An option for each guest needs tags in the reservations, with which dnsmasq 2.90 does not survive a reload.
     'dhcp-ignore-names',
+    'dhcp-fqdn',
+    'domain=lease.invalid',
     'dhcp-authoritative',
     'leasefile-ro',
     ...wanted.networks.flatMap(dhcpLines),
   ];
-  const leased = wanted.networks
-    .flatMap(({ guests }) => guests)
-    .flatMap(({ vm, mac, addresses }) => {
+  const reservations = wanted.networks.flatMap(({ guests }) =>
+    guests.flatMap(({ vm, mac, addresses }) => {
       const address = addresses.find(isIpv4);
-      return address === undefined ? [] : { vm, mac, address, tag: `at${address.replaceAll('.', '-')}` };
-    });
-  return {
-    config: text(config),
-    hosts: hostsText(wanted),
-    reservations: text(leased.map(({ mac, address, tag }) => `${mac},${address},set:${tag}`)),
-    options: text(leased.map(({ vm, tag }) => `tag:${tag},${HOST_NAME_OPTION},"${localName(vm)}"`)),
-  };
+      // dnsmasq would read these names as keywords.
+      const name = ['ignore', 'infinite'].includes(localName(vm)) ? '' : `,${localName(vm)}`;
+      return address === undefined ? [] : [`${mac},${address}${name}`];
+    }),
+  );
+  return { config: text(config), hosts: hostsText(wanted), reservations: text(reservations) };
 }
 
 /** The files of a view's server, which listens on these `addresses`. `networks` are all those of the host. */
