@@ -8,6 +8,7 @@ import { rotated, rotatedBySeed } from '../base/in-turn.ts';
 import { catchingUp } from '../machine/mirror/take-over.ts';
 import { emptying, isLeavingAnyway, loadsWithout } from '../machine/move/moving.ts';
 import { transientObstacle } from '../machine/move/obstacles.ts';
+import { olderSourceProblem } from '../machine/move/older-source.ts';
 import { vmsToDrain } from '../machine/move/parked.ts';
 import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
 import { misfits } from '../machine/placement/fit.ts';
@@ -232,12 +233,20 @@ function planVm(plan: HostPlan, vm: Vm, epoch: number): void {
   } else if (goal.type === 'together') {
     planGroup(plan, vm, goal);
   } else if (claimIfSetsAllow(plan, vm, [vm])) {
-    const target = goal.type === 'to' ? { targetId: goal.host.id, weighing: goal.weigh(by) } : {};
+    const target =
+      goal.type === 'to'
+        ? { targetId: goal.host.id, weighing: goal.weigh(by), ...safeWay(state, [vm], goal.host) }
+        : {};
     if (goal.type === 'to') loads.reserve(vm, goal.host.id);
     const command = { type: 'vmMove', name: vm.name, uid: vm.uid, epoch, cause: drain.mode, ...target } as const;
     plan.moves.push({ type: 'command', key: PREFIX + vm.name, command });
     plan.room -= 1;
   }
+}
+
+/** Makes a move offline if a live one could lose writes. */
+function safeWay(state: ClusterState, vms: readonly Vm[], target: Host): { way?: 'cold' } {
+  return vms.some((vm) => olderSourceProblem(state, vm, target) !== undefined) ? { way: 'cold' } : {};
 }
 
 /** Plans the move of `vm` with the VMs that it must stay near. */
@@ -252,7 +261,7 @@ function planGroup(plan: HostPlan, vm: Vm, goal: Relocation & { type: 'together'
   // A group larger than the limit moves when no other VM is moving.
   if (goal.vms.length > room && room < drain.parallel) return;
   if (!claimIfSetsAllow(plan, vm, goal.vms)) return;
-  moves.push(moveTogether(goal, drain.mode, by));
+  moves.push(moveTogether(plan.state, goal, drain.mode, by));
   for (const one of goal.vms) {
     pass.loads.reserve(one, goal.host.id);
     grouped.add(one.name);
@@ -275,13 +284,19 @@ function claimIfSetsAllow(
 }
 
 /** The command that moves several VMs together. */
-function moveTogether(goal: Relocation & { type: 'together' }, cause: MoveCause, by: number): Decision {
+function moveTogether(
+  state: ClusterState,
+  goal: Relocation & { type: 'together' },
+  cause: MoveCause,
+  by: number,
+): Decision {
   const weighings = goal.weigh(by);
   const moves = goal.vms.map(({ name, uid, assignment }, at) => {
     const weighing = weighings[at];
     return { name, uid, epoch: assignment?.epoch ?? 0, ...(weighing === undefined ? {} : { weighing }) };
   });
-  const command = { type: 'vmMoveTogether', cause, targetId: goal.host.id, moves } as const;
+  const way = safeWay(state, goal.vms, goal.host);
+  const command = { type: 'vmMoveTogether', cause, targetId: goal.host.id, moves, ...way } as const;
   return { type: 'command', key: `${PREFIX}${goal.vms[0]?.name}`, command };
 }
 

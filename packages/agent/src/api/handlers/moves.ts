@@ -5,6 +5,8 @@ import { N3xError } from '@n3x/core/base/errors';
 import { NONE } from '@n3x/core/base/none';
 import { drainProgress } from '@n3x/core/control/drain-progress';
 import type { Command } from '@n3x/core/machine/command';
+import { liveObstacle } from '@n3x/core/machine/move/obstacles';
+import { olderSourceProblem } from '@n3x/core/machine/move/older-source';
 import { atItsData, dataHostIds } from '@n3x/core/machine/move/parked';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { DRAIN_PARALLEL, DRAIN_PARALLEL_MAX } from '@n3x/core/model/host/drain';
@@ -114,6 +116,15 @@ function groupMoveCommand(
   return { type: 'vmMoveTogether', cause: 'migrate', targetId: relocation.host.id, moves };
 }
 
+/** Throws `N3X_REFUSED` if a VM would migrate live, and could lose writes. */
+function refuseOlderSource(state: ClusterState, vm: Vm, targetId: number | undefined): void {
+  const target = state.host(targetId);
+  if (target === undefined || vm.moving !== undefined || liveObstacle(state, vm, target) !== undefined) return;
+  const problem = olderSourceProblem(state, vm, target);
+  if (problem !== undefined)
+    throw refused(vm, `cannot migrate live, because ${problem}: upgrade that host first, or use --cold`);
+}
+
 /** `POST /v1/vms/:name/migrate`: this handler chooses the best host, and the state machine makes the final check. */
 async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateVm'>> {
   const { name } = call.params;
@@ -137,23 +148,21 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
     const message = `VM ${name} has changed: it is at index ${vm.modifiedIndex}, the request was made for ${ifModifiedIndex}. Read it again`;
     throw new N3xError('N3X_CONFLICT', message, { details: { name, modifiedIndex: vm.modifiedIndex } });
   }
-  const { changed, index } = await call.command(
-    groupMove
-      ? { ...groupMove, ...wishes }
-      : {
-          ...wishes,
-          type: 'vmMove',
-          name,
-          uid: vm.uid,
-          epoch: vm.assignment.epoch,
-          cause: 'migrate',
-          ...targetOf(before, vm, host, decidingHostId),
-          ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
-        },
-  );
+  const move = groupMove ?? {
+    type: 'vmMove' as const,
+    name,
+    uid: vm.uid,
+    epoch: vm.assignment.epoch,
+    cause: 'migrate' as const,
+    ...targetOf(before, vm, host, decidingHostId),
+    ...(ifModifiedIndex === undefined ? {} : { ifModifiedIndex }),
+  };
+  if (wishes.way !== 'cold')
+    for (const one of groupMove?.moves ?? [vm]) refuseOlderSource(before, knownVm(before, one.name), move.targetId);
+  const { changed, index } = await call.command({ ...move, ...wishes });
   const state = await call.stateAt(index);
   const after = knownVm(state, name);
-  const others = groupMove?.moves.slice(1).map((move) => move.name) ?? [];
+  const others = groupMove?.moves.slice(1).map((one) => one.name) ?? [];
   const moving = [name, ...others].flatMap((one) => state.vm(one) ?? []);
   const notes = moving.flatMap((one) => relocationNotes(state, one, moveTargetId(one)));
   return { vm: vmView(state, after), changed, index, together: others, ...noteFields(notes) };

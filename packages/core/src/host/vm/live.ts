@@ -9,6 +9,7 @@
 
 import { NONE } from '../../base/none.ts';
 import type { MoveCommand } from '../../machine/move/commands.ts';
+import { isOlderBuild } from '../../machine/move/older-source.ts';
 import { streamWaits } from '../../machine/move/stream.ts';
 import { commonBase } from '../../machine/snapshot/find.ts';
 import { same } from '../../machine/state/difference.ts';
@@ -166,9 +167,10 @@ function receiverStart(turn: Turn, vm: Vm, move: Move): LiveStep {
   if (vmVolumes(vm).some(({ uid }) => volumes.isBusy?.(uid))) return {};
   if (!hasOpenedMirrors(state, vm, hostId, turn.mirrors)) return {};
   const copied = vmVolumes(vm).filter(({ mirror }) => mirror === undefined);
+  const takesBase = !isOlderBuild(state.host(vm.assignment?.hostId));
   const copies = copied.map((volume) => {
     // `base` is a snapshot that this host already has, so that only the difference needs sending.
-    const base = commonBase(state, lineOf(volume), [hostId, hostId], state.index + 1);
+    const base = takesBase ? commonBase(state, lineOf(volume), [hostId, hostId], state.index + 1) : undefined;
     return [volume.uid, { base, usedBytes: volume.usedBytes ?? 0 }] as const;
   });
   const incoming = { sourceId: vm.assignment?.hostId ?? NONE, copies: Object.fromEntries(copies), ...bootedOf(vm) };

@@ -25,8 +25,11 @@ const messageSchema = z.object({
    * With `ready`: the uids of the volumes that the target fills by comparison, such as those that began as snapshots.
    */
   based: z.array(z.string()).default([]),
-  /** With `compare` and `compared`: the source reads the copies back, and the target has opened the links for that. */
-  checks: z.boolean().default(false),
+  /**
+   * With `compare` and `compared`: the source reads the copies back, and the target has opened the links for that.
+   * Absent from builds before command format 9, whose `compare` may come before QEMU records the writes.
+   */
+  checks: z.boolean().optional(),
   /** With `letGo`: how long the guest has been paused so far. */
   pausedMs: z.number().min(0).max(3_600_000).default(0),
   /** With `failed`: the reason. */

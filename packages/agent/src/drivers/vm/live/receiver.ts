@@ -157,6 +157,10 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
     based: based.map(({ volume }) => volume.uid),
   });
   const { checks } = await peer.hear('compare');
+  if (checks === undefined && based.length > 0) {
+    const { name } = order.source;
+    throw new Error(`the n3xd of ${name} can lose writes in this copy: upgrade that host first, or use --cold`);
+  }
   for (const copy of based) await session.within(compare(order, session, copy));
   // A copy only counts after the hand-over. So it can be recorded as complete now, outside of the guest's pause.
   const cancelPrepareLimit = session.limit(600_000, 'its pool or its network does not answer');

@@ -10,6 +10,7 @@ import t, { type Test } from 'tap';
 import { execPiped } from '../../../base/exec.ts';
 import { scratch } from '../../../base/test-scratch.ts';
 import type { Result } from '../../qmp/commands.ts';
+import { Peer } from './peer.ts';
 import { openMoveSocket, resumeMoved } from './qemu.ts';
 import { guardReceiver } from './receiver-guard.ts';
 import { takeBack } from './sender.ts';
@@ -133,6 +134,22 @@ t.test('a copy that lacks a write of the guest gets no guest', async (t) => {
   t.match(await pair.sent, /^QEMU's copy of the volume data lacks 4 KiB/);
   await isAsBefore(t, pair);
   t.not(pair.receiver.transfer.phase, 'whole');
+});
+
+t.test('a source with an older build may send a whole volume, but compares none', async (t) => {
+  const { say } = Peer.prototype;
+  Peer.prototype.say = function ({ checks: _, ...word }) {
+    say.call(this, word);
+  };
+  t.teardown(() => {
+    Peer.prototype.say = say;
+  });
+  const whole = await startPair(t);
+  t.same([await whole.sent, await whole.received], [undefined, undefined]);
+  const compared = await startPair(t, { onDevices: ['target'] });
+  t.match(await compared.received, /^the n3xd of n1 can lose writes/);
+  t.match(await compared.sent, /^n2 says: the n3xd of n1 can lose writes/);
+  await isAsBefore(t, compared);
 });
 
 t.test('a source that has let go can take its guest back', async (t) => {
