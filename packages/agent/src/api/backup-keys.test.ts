@@ -1,7 +1,10 @@
 /** The keys and logins of backup targets, through the API and with the real restic. */
+import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { refusedConsequences } from '@n3x/core/model/consent';
 import t, { type Test } from 'tap';
 import { guarded } from '../access/test-access.ts';
 import { call } from './test-cluster.ts';
@@ -80,4 +83,39 @@ t.test('a delivered secret stays the key of its target, until a rotation replace
   t.match((await root('POST', `${NAS}/rotate`, { key: MARK })).text, 'has had this key before');
   t.equal((await root('DELETE', SECRET)).status, 200);
   t.equal((await root('GET', '/v1/backups')).status, 200);
+});
+
+t.test('a target does not go back to a key that the leader is about to remove', async (t) => {
+  const { root, key, repository, one } = await lab(t);
+  await root('PUT', NAS, { repository, values: { key: MARK } });
+  await root('POST', `${NAS}/rotate`, { key: 'the new key' });
+  const keyFile = join(one.directory, 'former.key');
+  // restic reads the same password from this file.
+  await writeFile(keyFile, `\ufeff${MARK}\u00a0\r\n`, 'utf16le');
+  for (const body of [{ values: { key: MARK } }, { keyFile }])
+    t.match(await root('POST', `${NAS}/settings`, body), { status: 422, text: /a rotation has replaced this key/ });
+  t.equal(await key(), 'the new key');
+});
+
+t.test('no rotation gives a repository more passwords than restic tries', async (t) => {
+  const { root, key, repository } = await lab(t);
+  await root('PUT', NAS, { repository, values: { key: MARK } });
+  const folder = join(repository, 'keys');
+  const [own = ''] = await readdir(folder);
+  const known = JSON.parse(await readFile(join(folder, own), 'utf8'));
+  for (let at = 1; at < 20; at++) {
+    // With these weak parameters, restic is quick to find that no password opens it.
+    const other = JSON.stringify({ ...known, hostname: `other${at}`, N: 16, p: 1 });
+    await writeFile(join(folder, createHash('sha256').update(other).digest('hex')), other);
+  }
+  t.match(await root('POST', `${NAS}/rotate`, {}), { status: 422, text: /has 20 passwords/ });
+  t.same([(await readdir(folder)).length, await key()], [20, MARK]);
+});
+
+t.test('a restored cluster, which may be a drill, asks before a rotation', async (t) => {
+  const { root, must, repository, one } = await lab(t);
+  await root('PUT', NAS, { repository });
+  must({ type: 'clusterSet', settings: { paused: true } });
+  const { json } = await call(one.socket, 'POST', `${NAS}/rotate`, {}, { 'n3x-timeout-ms': '200000' });
+  t.match(refusedConsequences(Object(json).error), [{ code: 'BackupKeyShared' }]);
 });

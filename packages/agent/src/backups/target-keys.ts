@@ -17,6 +17,7 @@ import {
   type TargetKeys,
   type TargetSettings,
 } from '@n3x/core/model/backup/backup-target';
+import { readFile } from '../base/disk.ts';
 import { seal, stretchedKey } from '../secrets/cipher.ts';
 import type { Keyring } from '../secrets/keyring.ts';
 import type { Limits } from '../secrets/secrets-host.ts';
@@ -189,6 +190,27 @@ async function addNewKey(work: KeyWork, target: Target, key: Buffer, used: reado
   await addPassword(work.restic(target), opener(work, target), key);
 }
 
+/**
+ * Refuses the way back to a key that a rotation has replaced. It still opens the repository, but the leader may be
+ * removing it at this moment.
+ */
+async function refuseRetiringKey(
+  work: KeyWork,
+  target: BackupTarget,
+  stored: StoredKeys,
+  tried: Target,
+): Promise<void> {
+  const retiring = stored.former.slice(0, target.keys?.retiring ?? 0);
+  const { name, settings, values = {} } = tried;
+  if (retiring.length === 0) return;
+  const key = values.key ?? (settings.keyFile && trimmedKey(await readFile(settings.keyFile)));
+  if (!key || !retiring.some((one) => one.equals(key))) return;
+  // The leader can remove nothing without the present key.
+  if ((await passwordId(opener(work, tried)(stored.values.key ?? key))) === undefined) return;
+  const message = `a rotation has replaced this key of backup target ${name}, and n3x removes it from the repository: \`n3xctl backup target key ${name}\` prints the present one`;
+  throw new N3xError('N3X_REFUSED', message);
+}
+
 /** The former keys after the key `old` has become `key`, and how many of them must leave the repository. */
 function keyHistory(
   { keys }: BackupTarget,
@@ -239,6 +261,7 @@ export async function prepareChange(
   const { repository } = settings;
   const tried = { name, settings, values };
   const master = await masterKeyOf(work.restic(tried));
+  if (stored !== undefined && !change.isRestored) await refuseRetiringKey(work, target, stored, tried);
   const { former, retiring, isNewKey } = keyHistory(target, stored?.former ?? [], old, change, values.key);
   const secret = await sealKeys(work, { repository, values, former });
   const forAgents = change.forAgents ? await agentKeys(work, tried, master) : undefined;

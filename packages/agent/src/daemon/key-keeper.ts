@@ -30,7 +30,9 @@ const FAILURES_TOLD = 3;
 
 export interface KeyKeeperParts {
   readonly hostId: number;
-  readonly shell: Pick<LoopShell, 'state' | 'status' | 'subscribe' | 'readBarrier' | 'command'>;
+  readonly shell: Pick<LoopShell, 'state' | 'subscribe' | 'readBarrier' | 'command'> & {
+    readonly status: Pick<LoopShell['status'], 'leaderId'>;
+  };
   readonly backups: Pick<BackupDriver, 'restic' | 'saveState' | 'directory'>;
   readonly journal: Pick<JournalPort, 'log'>;
   keyring(): Promise<Keyring>;
@@ -51,6 +53,8 @@ export class KeyKeeper {
   readonly #parts: KeyKeeperParts;
   readonly #shutdown = new AbortController();
   readonly #running = new Map<string, Promise<void>>();
+  /** The running removals of former keys, by target. Each is valid only while the target has the keys in `secret`. */
+  readonly #removals = new Map<string, { readonly secret: string | undefined; readonly outdated: AbortController }>();
   readonly #failures = new Map<string, Failures>();
   /** The files that were given to `cluster restore` on this host. */
   #standIns: StandIns | undefined;
@@ -86,6 +90,9 @@ export class KeyKeeper {
     const { shell, hostId } = this.#parts;
     if (this.#shutdown.signal.aborted) return;
     const targets = shell.state.table('backuptarget');
+    // A removal may wait long for the repository's lock. Meanwhile, a former key may have become the present one.
+    for (const [name, { secret, outdated }] of this.#removals)
+      if (targets.get(name)?.keys?.secret !== secret) outdated.abort();
     clearTimeout(this.#leaderTimer);
     if (shell.status.leaderId !== hostId) {
       // An election changes no object. So look again for as long as there is work.
@@ -103,9 +110,11 @@ export class KeyKeeper {
       const { name } = target;
       if (this.#running.has(name) || this.#failures.get(name)?.timer !== undefined) continue;
       if (this.#dueWork(target) === undefined) continue;
-      const step = this.#step(name)
-        .catch((error: unknown) => this.#failed(target, error))
+      const outdated = new AbortController();
+      const step = this.#step(name, outdated)
+        .catch((error: unknown) => (outdated.signal.aborted ? undefined : this.#failed(target, error)))
         .finally(() => {
+          this.#removals.delete(name);
           this.#running.delete(name);
           this.#startDueWork();
         });
@@ -133,15 +142,16 @@ export class KeyKeeper {
     return values;
   }
 
-  async #step(name: string): Promise<void> {
+  async #step(name: string, outdated: AbortController): Promise<void> {
     const { shell, backups, hostId, keyring } = this.#parts;
-    const signal = AbortSignal.any([this.#shutdown.signal]);
+    const signal = AbortSignal.any([this.#shutdown.signal, outdated.signal]);
     const limits = { timeoutMs: CLUSTER_TIMEOUT_MS, signal };
     // After a start, the state may be older than the last change of keys.
     await shell.readBarrier(limits);
     const target = shell.state.table('backuptarget').get(name);
     const due = target && this.#dueWork(target);
     if (target === undefined || due === undefined) return;
+    if (due === 'retire') this.#removals.set(name, { secret: target.keys?.secret, outdated });
     const { prepareChange, propose, removeFormerKeys } = await import('../backups/target-keys.ts');
     const work: KeyWork = {
       hostId,

@@ -9,6 +9,7 @@ import { inForce } from '@n3x/core/machine/in-force';
 import { targetsUsing } from '@n3x/core/machine/secret/cluster-uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type BackupTarget, TARGET_PARTS, type TargetSettings } from '@n3x/core/model/backup/backup-target';
+import { isPaused } from '@n3x/core/model/cluster/cluster';
 import { type Note, noteFields } from '@n3x/core/model/note';
 import { knownValueNotes } from '@n3x/core/notes/cluster-secrets';
 import { listStored } from '../../backups/catalog.ts';
@@ -217,6 +218,12 @@ async function revealBackupKey(call: Call<'revealBackupKey'>): Promise<RouteResu
 async function sharedKeyNotes(call: AnyCall, target: BackupTarget): Promise<Note[]> {
   const { stored } = await withRepository(call, target, listStored);
   const others = [...new Set(stored.flatMap((one) => (isOwn(call.stateNow(), one) ? [] : one.cluster)))];
+  // The backups of the original count as a restored cluster's own.
+  if (others.length === 0 && isPaused(call.stateNow().cluster)) {
+    const message =
+      'this cluster is paused, as after a restore. If the original still runs, it cannot open this repository after the rotation';
+    return [{ code: 'BackupKeyShared', message }];
+  }
   if (others.length === 0) return [];
   const message = `cluster ${firstFew(others, 3)} has backups in this repository too, and cannot open it after the rotation if it uses the same key`;
   return [{ code: 'BackupKeyShared', message }];

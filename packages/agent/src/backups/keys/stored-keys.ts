@@ -1,4 +1,5 @@
 /** The content of a target's secret: its key, its login, and its former keys. */
+import { isUtf8 } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
@@ -43,8 +44,18 @@ export function decodeKeys(value: Buffer): StoredKeys {
   return stored;
 }
 
-/** A key without the white space around it, which restic ignores too. */
-export function trimmedKey(key: Buffer): Buffer {
+/** The content of a file as UTF-8, if it begins with a byte order mark. Editors and PowerShell write those. */
+function withoutByteOrderMark(file: Buffer): Buffer {
+  const start = file.toString('hex', 0, 3);
+  if (start === 'efbbbf') return file.subarray(3);
+  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[start.slice(0, 4)];
+  return encoding === undefined ? file : Buffer.from(new TextDecoder(encoding).decode(file));
+}
+
+/** The password that restic reads from a file. The key for the secrets follows from it, so it must be the same. */
+export function trimmedKey(file: Buffer): Buffer {
+  const key = withoutByteOrderMark(file);
+  if (isUtf8(key)) return Buffer.from(key.toString().replace(/^\p{White_Space}+|\p{White_Space}+$/gu, ''));
   return Buffer.from(key.toString('latin1').replace(/^[\t-\r ]+|[\t-\r ]+$/g, ''), 'latin1');
 }
 
