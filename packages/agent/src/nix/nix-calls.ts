@@ -4,7 +4,7 @@
  */
 
 import { dirname, join } from 'node:path';
-import { refreshProblem } from '@n3x/core/base/nix-output';
+import { IN_ENGLISH, refreshProblem } from '@n3x/core/base/nix-output';
 import { readdir, readFile } from '../base/disk.ts';
 import { childEnvironment, type Exec, type RunOptions, type RunResult } from '../base/exec.ts';
 import { unlessGone } from '../base/files.ts';
@@ -63,6 +63,7 @@ export async function callNix(
 ): Promise<NixResult> {
   const variables = {
     ...(user === undefined ? {} : userEnvironment(user)),
+    ...IN_ENGLISH,
     NIX_CONFIG: nixConfig(process.env['NIX_CONFIG'], extraConfig),
     [BUILD_VARIABLE]: directory,
   };

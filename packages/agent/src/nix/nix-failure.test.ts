@@ -1,5 +1,7 @@
 import { errorOf } from '@n3x/core/base/nix-output';
 import t from 'tap';
+import { exec } from '../base/exec.ts';
+import { scratch } from '../base/test-scratch.ts';
 import { callNix } from './nix-calls.ts';
 import { classifyNixFailure } from './nix-failure.ts';
 
@@ -187,6 +189,10 @@ t.test('a refresh that has taken an old copy fails', async (t) => {
     [git, /unable to connect/],
     [ssh, /ssh: connect to host h/],
     ["fatal: couldn't find remote ref refs/heads/gone\n", /remote ref/],
+    ["error: cannot lock ref 'refs/heads/main': Unable to create '/c/main.lock': File exists.\n", /cannot lock ref/],
+    ["fatal: Unable to create '/c/shallow.lock': File exists.\n", /shallow.lock/],
+    ['fatal: unable to write loose object file: File too large\nfatal: unpack-objects failed\n', /unable to write/],
+    ['error: cannot run ssh: No such file or directory\nfatal: unable to fork\n', /unable to fork/],
     [`error: Failed to fetch git repository 'git://h/x'\n${clone}`, /could not update local clone/],
     [`${download}: Couldn't resolve host name (6); using cached version\n`, /resolve host name \(6\)$/],
     [`${download}: HTTP error 403\n\n   response body:\n\n   {"message":"rate limit"}; using cached version\n`, /403$/],
@@ -202,4 +208,14 @@ t.test('a refresh that has taken an old copy fails', async (t) => {
     `hello> ${git}hello> warning: no network; using cached version\n`,
   ])
     t.equal(await refreshed(stderr), 'ok', stderr);
+});
+
+t.test('Git says why it gave up in English, whatever the language of its host', async (t) => {
+  const git = 'git init -q --bare cache && git -C cache fetch --quiet -- . refs/heads/gone || true';
+  const { LANGUAGE: own = '' } = process.env;
+  process.env['LANGUAGE'] = 'de';
+  t.teardown(() => Object.assign(process.env, { LANGUAGE: own }));
+  const argv = ['env', 'LC_ALL=C.UTF-8', 'sh', '-c', git, '--refresh'] as const;
+  const result = await callNix(exec, OPTIONS, await scratch(t), argv, { timeoutMs: 60_000 });
+  t.match(result.notRefreshed, /^fatal: couldn't find remote ref/);
 });

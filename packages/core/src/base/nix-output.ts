@@ -23,7 +23,9 @@ const OLD_COPY = /^warning: could not update local clone of |; using cached vers
  * Git's own line shows the failure. Other `fatal:` lines are harmless, such as those of a probe for a commit.
  */
 const GIT_GAVE_UP =
-  /^fatal: (?:unable to (?:access|connect|look up)|could not read (?:from remote|Username|Password)|couldn't find remote ref|repository .* not found|Authentication failed|remote error|the remote end hung up|read error|early EOF|protocol error|expected flush|fetch-pack: |index-pack failed|.*not valid: is this a git repository)/i;
+  /^error: (?:cannot lock ref|.* did not send all necessary objects)|^fatal: (?:unable to (?:access|connect|look up|fork|create|write|update url|get password)|could not read (?:from remote|Username|Password)|couldn't find remote ref|repository .* not found|Authentication failed|remote error|the remote end hung up|(?:read|write) error|early EOF|protocol error|expected flush|fetch-pack: |(?:index-pack|unpack-objects) failed|.*not valid: is this a git repository)/i;
+/** The variable that keeps Git, below Nix, from translating those lines. */
+export const IN_ENGLISH = { LANGUAGE: 'C' } as const;
 /** Matches a line of a builder's log: `--print-build-logs` prefixes each with the name of its derivation. */
 const BUILDER = /^([\w.+?=-]+)> /;
 /** Matches the lines around an error that are dropped: source excerpts, traces and advice. */

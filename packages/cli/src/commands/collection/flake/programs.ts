@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { FLAKE_BYTES_MAX, type FlakeProblem } from '@n3x/core/api/flake-content';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
-import { errorOf, fetchProblem, refreshProblem } from '@n3x/core/base/nix-output';
+import { errorOf, fetchProblem, IN_ENGLISH, refreshProblem } from '@n3x/core/base/nix-output';
 import { withoutSecrets } from '@n3x/core/base/url-secrets';
 import { printable } from '../../../sdk/texts/printable.ts';
 import type { Terminal } from '../../../terminal/terminal.ts';
@@ -83,7 +83,7 @@ export class Programs {
     const { env, interrupted } = this.#terminal;
     const timeout = AbortSignal.timeout(Math.max(0, Math.ceil(this.#endMs - performance.now())));
     const options = {
-      env: { GC_MAXIMUM_HEAP_SIZE: HEAP_MAX, ...env },
+      env: { GC_MAXIMUM_HEAP_SIZE: HEAP_MAX, ...env, ...IN_ENGLISH },
       signal: AbortSignal.any([interrupted, timeout]),
       maxBuffer: FLAKE_BYTES_MAX,
       // Nix ignores other signals while an evaluation is stuck in a loop.
