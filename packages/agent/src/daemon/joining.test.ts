@@ -1,8 +1,22 @@
 import { BOOTSTRAP_CONF_STATE } from '@n3x/core/machine/bootstrap';
+import { there } from '@n3x/core/machine/mirror/test-cluster';
 import { SampleCluster, sampleFacts, sampleSettings } from '@n3x/core/machine/sample';
+import { Transaction } from '@n3x/core/machine/state/transaction';
 import t from 'tap';
 import type { JoinRequest } from '../transport/join-messages.ts';
 import { acceptJoin } from './joining.ts';
+
+const request: JoinRequest = {
+  version: 1,
+  tokenId: '',
+  uid: 'u',
+  name: 'n',
+  clusterPrefix: '',
+  secret: 'ab',
+  addresses: [],
+  settings: sampleSettings(),
+  facts: sampleFacts(),
+};
 
 t.test('a cluster of 1,000 hosts refuses a new one, and answers a repeated join with its servers', async (t) => {
   const cluster = new SampleCluster();
@@ -12,18 +26,29 @@ t.test('a cluster of 1,000 hosts refuses a new one, and answers a repeated join 
     status: { confState: BOOTSTRAP_CONF_STATE },
     command: async () => ({ ok: true as const, changed: false, index: 1, values: { hostId: 1_000 } }),
   };
-  const request: JoinRequest = {
-    version: 1,
-    tokenId: '',
-    uid: 'u',
-    name: 'n',
-    clusterPrefix: '',
-    secret: 'ab',
-    addresses: [],
-    settings: sampleSettings(),
-    facts: sampleFacts(),
-  };
   await t.rejects(acceptJoin(shell, request, 'stranger'), { code: 'N3X_REFUSED', message: /only up to 1000: remove/ });
   const answer = await acceptJoin(shell, request, 'peer-n1000');
   t.same(answer.ok && answer.peers.map(({ id }) => id), [1]);
+});
+
+t.test('a recovered cluster in format 8 refuses a build that could not read its state', async (t) => {
+  const { state } = new SampleCluster();
+  const shell = {
+    state,
+    status: { confState: BOOTSTRAP_CONF_STATE },
+    command: async () => ({ ok: true as const, changed: false, index: 1, values: { hostId: 1 } }),
+  };
+  const join = (newest: number) =>
+    acceptJoin(shell, { ...request, facts: sampleFacts({ commandFormats: [2, newest] }) }, 'peer-1');
+  const change = (awaited: { awaited?: true }) => {
+    const tx = new Transaction(state, state.index, 0);
+    tx.put({ ...there(state.cluster), commandFormat: 8 });
+    tx.put({ ...there(state.host(1)), ...awaited });
+    tx.finish();
+  };
+  change({});
+  t.ok((await join(8)).ok);
+  change({ awaited: true });
+  await t.rejects(join(8), { code: 'N3X_VERSION', message: /has recovered this cluster/ });
+  t.ok((await join(9)).ok);
 });

@@ -33,6 +33,9 @@ const HOSTS_MAX = 1_000;
 /** The command format from which every host that can join accepts tokens with more than three addresses. */
 const GROUPED_TOKENS_SINCE = 3;
 
+/** The command format from which a host can read the marks that a recovery leaves in the state. */
+const RECOVERY_FIELDS_SINCE = 9;
+
 /** Decides through the log whether a host may join. That also uses up the token, exactly once. */
 export async function acceptJoin(
   shell: Pick<LoopShell, 'state' | 'command'> & { readonly status: Pick<LoopShell['status'], 'confState'> },
@@ -61,6 +64,14 @@ export async function acceptJoin(
       ERROR_CODES.version,
       `the cluster uses command format ${cluster.commandFormat}, but the host reads formats ${oldestFormat} to ${newestFormat}: install the cluster’s n3x version on it`,
     );
+  }
+  // A recovery stores these in any format, and an unfinished rollout then keeps the format from rising.
+  const hasNewerFields =
+    cluster.settings.paused !== undefined || [...shell.state.hosts()].some(({ awaited }) => awaited);
+  if (newestFormat < RECOVERY_FIELDS_SINCE && hasNewerFields) {
+    const message =
+      "a newer n3xd has recovered this cluster, and the host's older n3xd cannot read that state: install the cluster’s n3x version on it";
+    throw new N3xError(ERROR_CODES.version, message);
   }
   // A host that has replaced its key may still be on record under an earlier key. It is then no additional host.
   const provenKeys = await provenFormerKeys(peerId, request.formerKeys ?? []);
