@@ -12,6 +12,11 @@ export function backupsOf(vm: Vm): VmBackups {
   return vm.backups ?? NONE;
 }
 
+/** Whether the cluster knows of a backup with the data of a VM. */
+export function hasBackup(vm: Vm): boolean {
+  return backupsOf(vm).good.length > 0 || vm.restoredFrom !== undefined;
+}
+
 /** The last good backup of a VM in a target. */
 export function goodIn(vm: Vm, target: string | undefined): VmBackups['good'][number] | undefined {
   return backupsOf(vm).good.find((one) => one.target === target);
@@ -65,6 +70,5 @@ export function noteFailure(tx: Transaction, vm: Vm, target: string, why: string
  * Returns a sentence that tells the user how to restore a VM whose data is gone. Empty if the cluster knows no backup.
  */
 export function restoreAdvice(vm: Vm): string {
-  const hasBackup = backupsOf(vm).good.length > 0 || vm.restoredFrom !== undefined;
-  return hasBackup ? `. To get its data from a backup: n3xctl backup restore ${vm.name} --in-place` : '';
+  return hasBackup(vm) ? `. To get its data from a backup: n3xctl backup restore ${vm.name} --in-place` : '';
 }

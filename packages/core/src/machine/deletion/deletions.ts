@@ -13,7 +13,7 @@ import { commandsOf } from '../collection/volumes.ts';
 import type { Command } from '../command.ts';
 import { inForce } from '../in-force.ts';
 import { membersOf } from '../set/set.ts';
-import { hasNoOtherCopy } from '../set/step.ts';
+import { isReplaceable } from '../set/step.ts';
 import { type OwnedVolume, snapshotsOf } from '../snapshot/find.ts';
 import { replicaPlan } from '../snapshot/replicas.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -165,7 +165,7 @@ function ofReplacing(state: ClusterState, name: string | undefined, why: string)
  */
 function ofHostRemoval(state: ClusterState, name: string): Deletion[] {
   return [...state.vmsOnHost(state.hostByName(name)?.id)]
-    .filter((vm) => vm.memberOf !== undefined && !vm.protected && !isFenced(vm.spec) && hasNoOtherCopy(state, vm))
+    .filter((vm) => vm.memberOf !== undefined && !isFenced(vm.spec) && isReplaceable(state, vm))
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .flatMap((vm) => ofVm(state, vm, 'unkept', 'Its set deletes it when the host is removed'));
 }

@@ -12,7 +12,8 @@ import {
   templateRevision,
   type VmSet,
 } from '../../model/set/vm-set.ts';
-import type { PastRevision, Vm } from '../../model/vm/vm.ts';
+import { type PastRevision, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { hasBackup } from '../backup/record.ts';
 import { hasOtherSources } from '../cluster/sources.ts';
 import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
@@ -83,13 +84,20 @@ function applyRemoveStep(tx: Transaction, set: VmSet, ordinal: number): Verdict 
   return removeMember(tx, vm) ? done() : unchanged();
 }
 
-/**
- * Whether a member was lost with its host and no other host has its data, so that the set may replace it. A protected
- * member, or one with data elsewhere, waits for a user.
- */
+/** Whether a member was lost with its host, and the set may replace it. */
 export function isBeyondRescue(state: ClusterState, vm: Vm): boolean {
   if (vm.assignment !== null || vm.status.phase !== 'lost' || vm.deleting) return false;
-  return vm.protected !== true && hasNoOtherCopy(state, vm);
+  return isReplaceable(state, vm);
+}
+
+/**
+ * Whether an empty VM may take the place of a member whose host is removed. One that is protected, or whose data a user
+ * can bring back, waits for that user: its empty successor would serve in its place, and its backups would expire.
+ */
+export function isReplaceable(state: ClusterState, vm: Vm): boolean {
+  if (vm.protected === true || !hasNoOtherCopy(state, vm)) return false;
+  if (!inForce(state, 9) || vm.spec.disposable === true) return true;
+  return !vmVolumes(vm).some(({ created, keep }) => created && (keep === true || hasBackup(vm)));
 }
 
 /** Whether only the host of a VM has its data. */
