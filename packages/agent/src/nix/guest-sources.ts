@@ -13,6 +13,7 @@ import { DriverFailure } from '../base/failure.ts';
 import { exists } from '../base/files.ts';
 import { narHashOf, storedSource } from './flake-lock.ts';
 import type { Nix } from './nix-build.ts';
+import { needsRefresh, waitingIfFirst } from './refreshes.ts';
 import type { SourceStore } from './source-store.ts';
 
 /** Everything that finding sources needs. */
@@ -51,7 +52,8 @@ export async function exactSources(context: SourcesContext, vm: DriverVm, signal
     // A pin with `agentId` comes only from an agent host, so this host must confirm it.
     if (known?.agentId !== undefined) return { ...need, ...(await confirmSource(context, vm, ref, known, signal)) };
     if (known !== undefined) return await fetchPinned(context, vm, known, signal);
-    const pin = resolvedByRef.get(ref) ?? (await resolveSource(context, vm, ref, vm.rebuilds > 0, signal));
+    const refresh = need.role === undefined ? needsRefresh(vm, ref) : vm.rebuilds > 0;
+    const pin = resolvedByRef.get(ref) ?? (await waitingIfFirst(vm, resolveSource(context, vm, ref, refresh, signal)));
     resolvedByRef.set(ref, pin);
     return need.role === undefined ? pin : { ...pin, role: need.role };
   };

@@ -31,6 +31,7 @@ import { foreignRepositoryFailure } from './git-owner.ts';
 import { callNix, type NixOptions, type NixResult, storeProgram } from './nix-calls.ts';
 import { classifyNixFailure } from './nix-failure.ts';
 import { findNixUser } from './nix-user.ts';
+import { NotRefreshed } from './refreshes.ts';
 
 /** The build target: `microvm.declaredRunner` of the guest at `<ref>#<attribute>`. */
 export interface BuildTarget {
@@ -434,7 +435,7 @@ export class Nix {
     if (foreign !== undefined) return foreign;
     const failure = classifyNixFailure(target, result, this.#options);
     // An update that waited for the server would keep the VM from starting. One that fails returns it to its last build.
-    if (result.notRefreshed !== undefined) return new DriverFailure(failure.reason, failure.message, false);
+    if (result.notRefreshed !== undefined) return new NotRefreshed(failure.reason, failure.message, false);
     if (user !== undefined && (failure.reason === 'FlakeNotFound' || failure.message.includes('Permission denied'))) {
       const message = `${failure.message} (n3xd reads flakes as the user ${user.name})`;
       return new DriverFailure(failure.reason, message, failure.retriable);

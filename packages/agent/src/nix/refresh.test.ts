@@ -4,10 +4,11 @@ import { once } from 'node:events';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import type { DriverVm } from '@n3x/core/ports/driver';
 import t from 'tap';
 import { exec } from '../base/exec.ts';
 import { scratch } from '../base/test-scratch.ts';
-import { NIX_CONFIG } from '../drivers/vm/test-host.ts';
+import { inlineVm, NIX_CONFIG, TestHost } from '../drivers/vm/test-host.ts';
 import { testPort } from '../transport/test-port.ts';
 import { Nix } from './nix-build.ts';
 
@@ -46,4 +47,13 @@ t.test('a refresh fails, and what needs none goes on with the old commit', async
     retriable: false,
   });
   t.equal((await resolve(false)).locked, locked);
+
+  await using host = await TestHost.create();
+  const vm = await inlineVm('web');
+  const source = { kind: 'flake', ref: `git://127.0.0.1:${port}/infra?ref=main`, attribute: 'web' } as const;
+  const build = (more: Partial<DriverVm>) =>
+    host.act({ type: 'build', vm: { ...vm, spec: { ...vm.spec, source }, ...more } });
+  t.match(await build({ fetches: 'first' }), { message: /^cannot fetch /, retriable: true }, 'a new VM waits');
+  t.match(await build({ fetches: 'update' }), { message: /^cannot fetch /, retriable: false });
+  t.match(await build({}), { reason: 'AttributeMissing' }, 'a restore reads the old commit');
 });

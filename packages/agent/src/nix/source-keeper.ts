@@ -8,6 +8,7 @@ import { describeError, N3xError } from '@n3x/core/base/errors';
 import { SOURCE_NAMES } from '@n3x/core/model/cluster/source-text';
 import type { SourceRefs } from '@n3x/core/model/cluster/sources';
 import { type Pin, SOURCE_ROLES, type SourceRole } from '@n3x/core/model/vm/built';
+import { isPinned } from '@n3x/core/model/vm/flake-refs';
 import type { Need } from '@n3x/core/model/vm/vm-pins';
 import type { DriverVm, KeptSources } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -75,8 +76,10 @@ export class SourceKeeper {
     for (const need of needs) {
       const ref = need.role === undefined ? (need.ref ?? '') : context[need.role];
       const lookupSignal = AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_TIMEOUT_MS)]);
+      // One lookup serves several VMs, and any of them may be new. After a failure, their hosts try for themselves.
+      const refresh = vm.rebuilds > 0 || (need.role === undefined && !isPinned(ref));
       try {
-        pins.push({ ...need, ...(await resolveSource(context, vm, ref, vm.rebuilds > 0, lookupSignal)) });
+        pins.push({ ...need, ...(await resolveSource(context, vm, ref, refresh, lookupSignal)) });
       } catch (error) {
         signal.throwIfAborted();
         this.#options.journal.log('warn', 'nix.lookupFailed', { vm: vm.name, error: describeError(error) });

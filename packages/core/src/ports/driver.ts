@@ -50,6 +50,11 @@ export interface DriverVm {
   /** Counts requested rebuilds of the same source. A changed number requires a new build. */
   readonly rebuilds: number;
   /**
+   * Set for a build that a user has just asked for. It takes no copy that Nix has fetched earlier of a flake that the
+   * spec names. If the flake's server is away, a `first` build waits, and an `update` fails.
+   */
+  readonly fetches?: 'first' | 'update';
+  /**
    * A past build to restore. If the host still has its store path, that becomes `current` without a build. Otherwise
    * the spec is built.
    */

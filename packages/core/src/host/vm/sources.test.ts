@@ -1,6 +1,7 @@
 import t from 'tap';
 import { writtenIn } from '../../machine/fields-since.ts';
 import { sampleSpec } from '../../machine/sample.ts';
+import type { SetStep } from '../../machine/set/commands.ts';
 import type { Pin, SourceRole } from '../../model/vm/built.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { needsOfSpec, pinFor } from '../../model/vm/vm-pins.ts';
@@ -377,4 +378,33 @@ t.test('a leader that hangs holds up a build for ten minutes, and the VM says so
   t.same([host.versions(), host.vm().status.reason], ['', 'WaitsForSources']);
   host.nowMs += 600_000;
   t.equal(host.versions(), 'v1 v1');
+});
+
+t.test('only a build that a user has just asked for fetches its flake again', async (t) => {
+  const host = new Builder();
+  const flake = (ref: string) => sampleSpec({ source: { kind: 'flake', ref, attribute: 'web' } });
+  const fetches = () => {
+    const found = host.look().actions.flatMap((one) => (one.type === 'build' ? [one.vm.fetches] : []));
+    host.settle();
+    return found;
+  };
+  host.run('web', flake('github:a/vms'));
+  t.strictSame(fetches(), ['first']);
+  host.update(flake('github:a/vms/next'), false);
+  t.strictSame(fetches(), ['update']);
+  host.run('restored', flake('github:a/vms'));
+  host.cluster.state.put({ ...host.vm('restored'), restoredFrom: 'a'.repeat(64) });
+  t.strictSame(fetches(), [undefined], 'its Git server may be among the lost guests');
+
+  host.createSet(flake('github:a/vms'));
+  const step = (one: SetStep) => host.cluster.apply({ type: 'vmSetStep', name: 'app', uid: 's1', step: one });
+  const create = (ordinal: number) => {
+    step({ type: 'create', ordinal });
+    host.cluster.assign(`app-${ordinal}`);
+    return fetches();
+  };
+  t.strictSame([0, 1, 2].flatMap(create), ['first', 'first', 'first']);
+  step({ type: 'settle' });
+  host.cluster.apply({ type: 'vmSetScale', name: 'app', replicas: 4 });
+  t.strictSame(create(3), [undefined]);
 });

@@ -16,7 +16,7 @@ import { clusterPins, isDirectory, type SourceRefs } from '../../model/cluster/s
 import type { Pin } from '../../model/vm/built.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { allNeeds, latestBuild, needsOfSpec, pinFor, pinsFor } from '../../model/vm/vm-pins.ts';
-import type { DriverAction, KeptSources } from '../../ports/driver.ts';
+import type { DriverAction, DriverVm, KeptSources } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
 import { vouchedVm } from './vouched.ts';
 
@@ -45,11 +45,25 @@ export function withSources(
 ): DriverAction | SourcesCommand | undefined {
   const { state, hostId, configured } = builder;
   if (original.type !== 'build' || !inForce(state, SOURCES_SINCE)) return original;
-  const action = { ...original, vm: vouchedVm(state, hostId, vm, original.vm) };
+  const vouched = { ...original, vm: vouchedVm(state, hostId, vm, original.vm) };
   // `made` is the result of this build on another host, which already fixes the sources.
-  if (original.vm.made !== undefined) return action;
+  if (original.vm.made !== undefined) return vouched;
+  const fetches = fetchesOf(state, vm);
+  const action = fetches === undefined ? vouched : { ...vouched, vm: { ...vouched.vm, fetches } };
   if (configured !== undefined && isConfined(state, hostId)) return withLookup(hostId, vm, action);
   return vm.spec.source.kind === 'inline' ? withSharedPins(builder, vm, action) : action;
+}
+
+/**
+ * Whether a build must fetch the VM's flakes again. One that brings a guest back must not depend on their servers,
+ * which may be among the lost guests: a rollback, a restore, or a further member of a set.
+ */
+function fetchesOf(state: ClusterState, vm: Vm): DriverVm['fetches'] {
+  const { revision, status } = vm;
+  if (revisionOfMember(state, vm)?.revision.outcome === 'ready') return undefined;
+  if (revision !== undefined)
+    return revision.state === 'pending' && revision.restores === undefined ? 'update' : undefined;
+  return (status.built ?? vm.adoptedAt ?? vm.copyOf ?? vm.restoredFrom) === undefined ? 'first' : undefined;
 }
 
 /** A confined host builds from what the servers have chosen. Undefined while it waits for them. */

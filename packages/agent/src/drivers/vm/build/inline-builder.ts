@@ -20,6 +20,7 @@ import { storedSource } from '../../../nix/flake-lock.ts';
 import { addressFacts } from '../../../nix/found-guest.ts';
 import { type ExactSources, exactSources, type SourcesContext } from '../../../nix/guest-sources.ts';
 import type { BuildTarget, Nix } from '../../../nix/nix-build.ts';
+import { Refreshes } from '../../../nix/refreshes.ts';
 import { readBuilt } from '../../microvm/built-file.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import { readNotes, releaseOf } from '../../microvm/runner.ts';
@@ -51,6 +52,7 @@ export class InlineBuilder {
   readonly #context: InlineContext;
   readonly #templates: Templates;
   readonly #fills = new Slots(FILLS_MAX);
+  readonly #refreshes = new Refreshes();
 
   constructor(context: InlineContext) {
     this.#context = context;
@@ -60,7 +62,11 @@ export class InlineBuilder {
   /** Builds the runner of a VM, and finds its resources. Rejects with a `DriverFailure` or a system error. */
   async make(vm: DriverVm, signal: AbortSignal): Promise<{ built: Built; resources: Evaluated }> {
     const { layout, nix, buildSlot } = this.#context;
-    const resolve: Nix['resolve'] = (...args) => buildSlot(() => nix.resolve(...args), signal);
+    const resolve: Nix['resolve'] = (ref, directory, isWanted) =>
+      buildSlot(
+        this.#refreshes.ask(ref, isWanted, (refresh) => nix.resolve(ref, directory, refresh, signal)),
+        signal,
+      );
     // Pin nixpkgs, microvm.nix and the modules' flakes to exact versions.
     const exact = await exactSources({ ...this.#context, nix: { resolve } }, vm, signal);
     const input = await this.#flakeInput(vm, exact);

@@ -20,6 +20,7 @@ import { Slots } from '../../../base/slots.ts';
 import { BUILD_LOG, BuildLog } from '../../../nix/build-log.ts';
 import { storedSource } from '../../../nix/flake-lock.ts';
 import { confirmSource } from '../../../nix/guest-sources.ts';
+import { needsRefresh, Refreshes, waitingIfFirst } from '../../../nix/refreshes.ts';
 import { isForOtherSystem } from '../../microvm/runner.ts';
 import { DEFINITION_FOLDER, flakeAt, InlineBuilder, type InlineContext } from './inline-builder.ts';
 
@@ -47,6 +48,7 @@ export class VmBuilder {
   readonly #copies = new Slots(1);
   /** A binary cache may be slow or out of reach, so downloads have their own queue. */
   readonly #downloads = new Slots(1);
+  readonly #refreshes = new Refreshes();
 
   constructor(context: BuilderContext) {
     this.#context = context;
@@ -150,13 +152,12 @@ export class VmBuilder {
     const { ref, attribute } = source;
     await layout.writeFile(vm.name, 'flake', `${ref}\n`);
     const directory = layout.directory(vm.name);
-    const target = { ref, attribute, vm: vm.name, directory, refresh: vm.rebuilds > 0, pin: pin ?? 'find' } as const;
+    const target = { ref, attribute, vm: vm.name, directory, pin: pin ?? 'find' } as const;
     const variant = vm.isolated && { variant: isolatedGuest(vm) };
-    const {
-      storePath,
-      resources,
-      pin: found,
-    } = await buildSlot(() => nix.build({ ...target, ...variant }, signal), signal);
+    const build = this.#refreshes.ask(ref, pin === undefined && needsRefresh(vm, ref), (refresh) =>
+      nix.build({ ...target, ...variant, refresh }, signal),
+    );
+    const { storePath, resources, pin: found } = await waitingIfFirst(vm, buildSlot(build, signal));
     const path = found === undefined ? undefined : storedSource(found);
     // Keep the source in the store, because other hosts may ask for it.
     if (path !== undefined) await layout.setLink(vm.name, 'source', path);
