@@ -1,6 +1,7 @@
 /** No guest starts on an empty image or share in the place of its data. Needs root, for mounts. */
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
 import t, { type Test } from 'tap';
+import { changePlacesRecord } from '../microvm/places-file.ts';
 import { DataHost, IMAGE, MARKER, SHARE, wiki } from '../storage/declared/test-host.ts';
 import { installPlaces, noteCreatedImages, preparePlaces } from './data-places.ts';
 
@@ -60,6 +61,28 @@ await t.test('a share whose file system is not mounted yet waits for it', async 
   t.equal(host.sh('ls -A dataset'), '');
   host.sh(mount);
   await t.resolves(start());
+});
+
+await t.test('no guest begins to keep data in memory', async (t) => {
+  const { host, install, start } = await setUp(t);
+  const { spec } = wiki();
+  host.sh('mkdir memory; mount -t tmpfs none memory; mkdir memory/empty memory/keys; touch memory/keys/key');
+  const memory = host.host.layout.path('wiki', 'memory');
+  const tried = async (place: DataPlace, run = () => start()) => {
+    await changePlacesRecord(host.host.layout, 'wiki', { places: undefined, seen: [] });
+    await install([place]);
+    await run();
+  };
+  const image = { ...VAR, path: `${memory}/new/var.img` };
+  for (const place of [image, share('memory/empty'), share('memory/new')])
+    await t.rejects(tried(place), { reason: 'VolumeMissing', message: /of wiki is in memory, so a reboot would/ });
+  t.equal(host.sh('ls memory | xargs'), 'empty keys');
+  await t.resolves(tried(share('memory/keys')), 'files of the host');
+  await t.resolves(tried({ ...share('memory/empty'), mountPoint: '/var/log/journal' }));
+  for (const more of [{ disposable: true }, { backupExclude: ['/var'] }])
+    await t.resolves(tried(image, () => start(wiki([], { spec: { ...spec, ...more } }))));
+  await tried(share('memory/empty'), () => preparePlaces(host.host.layout, wiki(), MARKER, true));
+  await t.resolves(start(), 'a guest that has run like that starts again');
 });
 
 await t.test('shared storage is never created', async (t) => {

@@ -4,6 +4,7 @@
  */
 
 import { join, relative } from 'node:path';
+import { pastedWord } from '@n3x/core/base/shell-word';
 import { locatePlaces } from '@n3x/core/guest/data-places';
 import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
 import { isWrittenByFullPath } from '@n3x/core/model/vm/claims';
@@ -15,7 +16,9 @@ import { chmod, constants, mkdir, open, stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists, namesIn, unlessCode, unlessMissing } from '../../base/files.ts';
 import { readStored } from '../../base/guarded-files.ts';
+import { isInMemory } from '../../base/in-memory.ts';
 import { bindMountOf } from '../../base/mounts.ts';
+import { nearestExisting } from '../host/space.ts';
 import type { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import {
@@ -249,6 +252,27 @@ async function missingDataReason(
   return `is missing on this host: bring ${fullPath} back, or create ${EMPTY_PLACE_TEXT[place.type === 'share' ? 'share' : 'image']}`;
 }
 
+/** Whether nobody expects the files of a place after a reboot of the host. */
+function isTransient({ spec }: DriverVm, place: DataPlace): boolean {
+  const { type, path, fullPath = path, mountPoint = path } = place;
+  const isIn = (name: string, folders: readonly string[]) => folders.some((folder) => isBelow(name, folder));
+  return (
+    // Sockets and credentials that the host exchanges with the guest.
+    (type === 'share' && isIn(path, ['/run', '/var/run'])) ||
+    // Logs, and the overlay of the store.
+    isIn(place.mountPoint ?? '', ['/var/log', '/nix/.rw-store', '/tmp']) ||
+    [path, fullPath, mountPoint].some((name) => isIn(name, spec.backupExclude ?? []))
+  );
+}
+
+/** Rejects if the guest would begin to keep data on a tmpfs, as outside the persistent folders of impermanence. */
+async function refuseMemory(vm: DriverVm, place: DataPlace, fullPath: string): Promise<void> {
+  if (place.readOnly === true || vm.spec.disposable === true || vm.isolated === true || isTransient(vm, place)) return;
+  if (!(await isInMemory(await nearestExisting(fullPath))) || !(await isVacant(fullPath))) return;
+  const message = `${dataPlaceText(place)} of ${vm.name} is in memory, so a reboot would delete its data: put ${fullPath} on a disk. If that data does not matter, give the VM --disposable, or --backup-exclude ${pastedWord(place.path)}`;
+  throw new DriverFailure('VolumeMissing', message, true);
+}
+
 /**
  * Creates the source of a nested share inside the outer share. The guest controls the folders there, so existing ones
  * keep their owners, and links are not followed.
@@ -291,8 +315,11 @@ async function refuseLostImages(layout: Layout, name: string, images: readonly s
   }
 }
 
-/** Checks the places without a volume before a start, and creates the sources of new shares. Rejects with `VolumeMissing`. */
-export async function preparePlaces(layout: Layout, vm: DriverVm, marker: Marker): Promise<void> {
+/**
+ * Checks the places without a volume before a start, and creates the sources of new shares. Rejects with
+ * `VolumeMissing`. With `allowsTmpfs`, new places may be in memory.
+ */
+export async function preparePlaces(layout: Layout, vm: DriverVm, marker: Marker, allowsTmpfs = false): Promise<void> {
   const { name } = vm;
   const { places, seen } = await readPlacesRecord(layout, name);
   if (places === undefined) return await refuseLostImages(layout, name, marker.volumes);
@@ -303,13 +330,10 @@ export async function preparePlaces(layout: Layout, vm: DriverVm, marker: Marker
   await refuseLostImages(layout, name, marker.volumes.filter(isUsed));
   for (const place of plain) {
     const fullPath = await hostPath(layout, name, place.path);
-    const why = await missingDataReason(
-      vm,
-      place,
-      fullPath,
-      seen.find(({ path }) => path === place.path),
-    );
+    const last = seen.find(({ path }) => path === place.path);
+    const why = await missingDataReason(vm, place, fullPath, last);
     if (why !== undefined) throw new DriverFailure('VolumeMissing', `${dataPlaceText(place)} of ${name} ${why}`, true);
+    if (!allowsTmpfs && (last === undefined || last.isNew)) await refuseMemory(vm, place, fullPath);
     if (place.type === 'share' && !(await exists(fullPath))) await createSource(layout, name, place, plain);
   }
   await noteSeen(layout, vm, places);

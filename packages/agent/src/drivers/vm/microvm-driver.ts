@@ -8,6 +8,7 @@ import { type Duplex, PassThrough, type Readable, type Writable } from 'node:str
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { isVouched } from '@n3x/core/machine/vm/vouching';
 import type { Power } from '@n3x/core/model/vm/vm';
+import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import type { ShutdownOrder } from '@n3x/core/ports/driver';
 import {
   CANCELLED,
@@ -268,6 +269,11 @@ export class MicrovmDriver implements DriverPort {
       agents: this.agents,
       frozen: this.#frozen,
       checkStateDirectory: async () => await this.#options.marks?.checkStateDirectory(this.#options.stateDir),
+      allowsTmpfs: () => {
+        const member = options.member?.();
+        const pools = member?.state.host(member.hostId)?.settings.pools ?? [];
+        return pools.some(({ name, allowsTmpfs }) => name === DEFAULT_POOL && allowsTmpfs === true);
+      },
       builder: new VmBuilder({
         layout,
         nix,

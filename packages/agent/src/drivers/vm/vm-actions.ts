@@ -65,6 +65,8 @@ export interface ActionContext extends MachineHost {
   readonly fence: FenceDirectory;
   /** Rejects while the disk with the state directory is not mounted. */
   readonly checkStateDirectory: () => Promise<void>;
+  /** Whether the pool `default` has `allow_tmpfs`, which also holds for data outside of volumes. */
+  readonly allowsTmpfs?: () => boolean;
   readonly builder: Pick<VmBuilder, 'make' | 'obtain'>;
   /** The supervisor for new starts. */
   readonly supervisor: Supervisor;
@@ -326,7 +328,7 @@ export class VmActions {
     if (incoming === undefined) {
       try {
         await attachDeclared(this.#context, volumes.store, vm);
-        await preparePlaces(layout, vm, marker);
+        await preparePlaces(layout, vm, marker, this.#context.allowsTmpfs?.());
         await volumes.attach(vm, linkOf);
         return await this.#prepareAndLaunch(action, runner, firings);
       } catch (error) {
