@@ -8,6 +8,7 @@ import {
   expectedCollisions,
   isEvaluationCurrent,
   isPassing,
+  isShareable,
   lastingCollisions,
   missingClaims,
 } from '../machine/claim/collisions.ts';
@@ -15,7 +16,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import type { SavedVm } from '../model/backup/backup-job.ts';
 import type { Cluster } from '../model/cluster/cluster.ts';
 import type { Note } from '../model/note.ts';
-import { claimKey, isShareable } from '../model/vm/claims.ts';
+import { claimKey } from '../model/vm/claims.ts';
 import type { Vm } from '../model/vm/vm.ts';
 
 /**
@@ -24,7 +25,7 @@ import type { Vm } from '../model/vm/vm.ts';
  */
 export function sharingAtStart(state: ClusterState, vm: Vm): { shares: string[]; note: Note } | undefined {
   const collisions = lastingCollisions(state, vm);
-  if (collisions.length === 0 || !collisions.every(({ claim }) => isShareable(claim))) return undefined;
+  if (collisions.length === 0 || !collisions.every((one) => isShareable(vm, one))) return undefined;
   const message = `${collisionText(vm.name, collisions)}, which ${vm.name} then uses too, also after later starts. To avoid that, stop the other guest first`;
   return { shares: [...new Set(collisions.map(({ claim }) => claimKey(claim)))], note: { code: 'BothUse', message } };
 }
@@ -51,5 +52,5 @@ export function stoppedCopyNotes(
   const copy = { ...draft.vm, copyOf: firstOriginal(state, saved, name) };
   const collisions = expectedCollisions(state, copy, state.vm(saved.name), host.id);
   if (collisions.length === 0) return [];
-  return [{ code: 'CopyStaysStopped', message: `${name} stays stopped, because ${collisionAdvice(name, collisions)}` }];
+  return [{ code: 'CopyStaysStopped', message: `${name} stays stopped, because ${collisionAdvice(copy, collisions)}` }];
 }

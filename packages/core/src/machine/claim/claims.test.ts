@@ -100,7 +100,7 @@ t.test('a second VM from one block is stopped, and stays so while the first rest
   lab.report('copy', { phase: 'stopped' });
   lab.report('wiki', { phase: 'starting' });
   t.match(lab.power('copy', 'running'), /cannot start, because VM wiki has the MAC/);
-  t.equal(sharingAtStart(lab.state, lab.vm('copy')), undefined, 'nobody can share a MAC');
+  t.equal(sharingAtStart(lab.state, lab.vm('copy')), undefined, 'twins cannot share a MAC');
   t.equal(lab.power('copy', 'stopped'), 'ok');
   t.equal(lab.collisionWarning('copy'), undefined);
 });
@@ -131,6 +131,32 @@ t.test('of two unrelated guests, the one that runs keeps what it has', async (t)
   t.equal(lab.vm('mail').power, 'running');
 });
 
+t.test('two blocks with one MAC and address on separate bridges can both run, and their copies cannot', async (t) => {
+  const lab = withWiki(LAN).build('mail', 2, block('mail'), LAN);
+  t.match(lab.collisionWarning('mail'), /VM wiki has the MAC .* `n3xctl vm start mail --yes`/);
+  lab.report('mail', { phase: 'stopped' });
+  t.equal(lab.power('mail', 'running', sharingAtStart(lab.state, lab.vm('mail'))?.shares), 'ok');
+  lab.run('mail').stop('wiki');
+  t.equal(lab.power('wiki', 'running'), 'ok');
+  t.same([lab.mayStart('wiki'), lab.mayStart('mail'), lab.collisionWarning('mail')], [true, true, undefined]);
+  lab.stop('wiki');
+  lab.build('copy', 1, block('mail'), LAN);
+  t.same([lab.mayStart('copy'), sharingAtStart(lab.state, lab.vm('copy'))], [false, undefined]);
+});
+
+t.test('a VM can share its MAC with an unmanaged guest from another block', async (t) => {
+  for (const [name, mayStart] of [
+    ['router', true],
+    ['mail', false],
+  ] as const) {
+    const lab = new Lab();
+    lab.facts(1, { unmanaged: [{ name, macs: [MAC] }] });
+    lab.build('new', 2, block('mail'), LAN).report('new', { phase: 'stopped' });
+    lab.power('new', 'running', sharingAtStart(lab.state, lab.vm('new'))?.shares);
+    t.equal(lab.mayStart('new'), mayStart, name);
+  }
+});
+
 t.test('which places collide', async (t) => {
   const nas = { sharedStorage: ['/srv'] };
   for (const [what, place, hostId, spec, mayStart] of [
@@ -140,6 +166,7 @@ t.test('which places collide', async (t) => {
     ['that share on a network file system', { ...PHOTOS, isRemote: true }, 2, block('wiki'), false],
     ['that share, read-only', { ...PHOTOS, readOnly: true }, 1, block('wiki'), true],
     ['a share that another block names too', PHOTOS, 1, block('gallery'), true],
+    ['that share in another flake of the repository', PHOTOS, 1, block('wiki', 'github:acme/vms?dir=b'), true],
     ['an image that another block names too', DISK, 1, block('gallery'), false],
     ['that image on another host', DISK, 2, block('gallery'), true],
     ['a relative path', { ...DISK, path: 'db.img', isOccupied: true }, 1, block('wiki'), true],

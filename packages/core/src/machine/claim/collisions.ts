@@ -14,7 +14,6 @@ import {
   isOriginalOf,
   isSameLineage,
   isSameThing,
-  isShareable,
   lineageOf,
 } from '../../model/vm/claims.ts';
 import { parseAttribute } from '../../model/vm/flake-attribute.ts';
@@ -53,8 +52,8 @@ function isTwinOf({ copyOf, spec: { source }, status: { evaluated } }: Vm, { nam
 function unmanagedHas(vm: Vm, claim: Claim, guest: UnmanagedGuest, { id: hostId, released }: Host): boolean {
   if (claim.type === 'mac') return guest.macs.includes(claim.id);
   const known = released?.find(({ name }) => name === guest.name);
-  if (known !== undefined) return collides(vm, claim, known, () => isSameLineage(lineageOf(vm), known));
-  if (vm.sharedClaims?.includes(claimKey(claim)) || !isTwinOf(vm, guest)) return false;
+  if (known !== undefined) return collides(claim, known, () => isSameLineage(lineageOf(vm), known));
+  if (!isTwinOf(vm, guest)) return false;
   if (claim.type === 'address') return vm.status.evaluated?.guest?.addresses?.includes(claim.id) === true;
   return claim.type !== 'folder' && isSameThing(claim, { hostId });
 }
@@ -83,16 +82,48 @@ function vmCollisions(state: ClusterState, vm: Vm, claims: readonly Claim[]): Co
   return claims.flatMap((claim) =>
     [...state.indexes.claims.holders(claimKey(claim))].sort().flatMap((name) => {
       const other = state.vm(name);
-      return other !== undefined && other.uid !== vm.uid && collides(vm, claim, other, () => areTwins(vm, other))
+      return other !== undefined && other.uid !== vm.uid && collides(claim, other, () => areTwins(vm, other))
         ? { claim, vm: other }
         : [];
     }),
   );
 }
 
+/** Whether only the guest's own flake and its host's configuration say where its links lead. */
+function hasOwnLinks({ spec: { source } }: Vm): boolean {
+  return source.kind === 'flake' && (source.networks ?? []).length === 0;
+}
+
+/** Whether the guest that has a claim comes from the same original or block as a VM. */
+function isRelative(vm: Vm, collision: Collision): boolean {
+  if (collision.vm !== undefined) return isSameLineage(lineageOf(vm), lineageOf(collision.vm));
+  const { host, unmanaged } = collision;
+  const known = host.released?.find(({ name }) => name === unmanaged);
+  if (known !== undefined) return isSameLineage(lineageOf(vm), known);
+  return host.facts?.unmanaged?.some((guest) => guest.name === unmanaged && isTwinOf(vm, guest)) === true;
+}
+
+/**
+ * Whether a user may declare a collision harmless. One image never is. One MAC is, for two blocks on separate bridges
+ * or routed taps, which n3x cannot see. A copy has the links of its original.
+ */
+export function isShareable(vm: Vm, collision: Collision): boolean {
+  const { claim, vm: other = vm } = collision;
+  if (claim.type !== 'mac') return claim.type !== 'image';
+  return hasOwnLinks(vm) && hasOwnLinks(other) && !isRelative(vm, collision);
+}
+
+function withoutShared(vm: Vm, collisions: readonly Collision[]): Collision[] {
+  return collisions.filter((one) => {
+    const key = claimKey(one.claim);
+    return !((vm.sharedClaims?.includes(key) || one.vm?.sharedClaims?.includes(key)) && isShareable(vm, one));
+  });
+}
+
 /** The other guests that have one of these claims of a VM. */
 export function collisionsOf(state: ClusterState, vm: Vm, claims: readonly Claim[]): Collision[] {
-  return claims.length === 0 ? [] : [...vmCollisions(state, vm, claims), ...unmanagedCollisions(state, vm, claims)];
+  if (claims.length === 0) return [];
+  return withoutShared(vm, [...vmCollisions(state, vm, claims), ...unmanagedCollisions(state, vm, claims)]);
 }
 
 /** The claims that a VM needs for the build with this evaluation, and does not hold. */
@@ -143,8 +174,9 @@ export function collisionText(name: string, collisions: readonly Collision[]): s
 }
 
 /** Like {@link collisionText}, with the ways out. */
-export function collisionAdvice(name: string, collisions: readonly Collision[]): string {
-  const mayShare = collisions.every(({ claim }) => isShareable(claim));
+export function collisionAdvice(vm: Vm, collisions: readonly Collision[]): string {
+  const { name } = vm;
+  const mayShare = collisions.every((one) => isShareable(vm, one));
   const sharing = mayShare ? `. To let both use that, run \`n3xctl vm start ${name} --yes\`` : '';
   return `${collisionText(name, collisions)}: stop that guest, or change the configuration of ${name}${sharing}`;
 }
@@ -153,7 +185,7 @@ export function collisionAdvice(name: string, collisions: readonly Collision[]):
 export function collisionRefusal(state: ClusterState, vm: Vm): Verdict | undefined {
   const collisions = lastingCollisions(state, vm);
   if (collisions.length === 0) return undefined;
-  const message = `VM ${vm.name} cannot start, because ${collisionAdvice(vm.name, collisions)}`;
+  const message = `VM ${vm.name} cannot start, because ${collisionAdvice(vm, collisions)}`;
   return no(ERROR_CODES.conflict, message, { name: vm.name });
 }
 
@@ -170,7 +202,11 @@ export function collisionProblem(state: ClusterState, vm: Vm): string | undefine
   if (vm.claims === undefined || vm.power !== 'running') return undefined;
   // A host's own configuration may have started a second guest from the same block.
   const find = vm.spec.source.kind === 'flake' ? collisionsOf : vmCollisions;
-  const collisions = find(state, vm, vm.claims).filter((one) => !isPassing(vm, one));
+  const collisions = withoutShared(vm, find(state, vm, vm.claims)).filter((one) => !isPassing(vm, one));
   if (collisions.length === 0) return undefined;
-  return `${collisionText(vm.name, collisions)} too, and both run: stop one of them, or change its configuration`;
+  const mayShare = collisions.every((one) => isShareable(vm, one));
+  const sharing = mayShare
+    ? `. If that is harmless, stop ${vm.name} once, and run \`n3xctl vm start ${vm.name} --yes\``
+    : '';
+  return `${collisionText(vm.name, collisions)} too, and both run: stop one of them, or change its configuration${sharing}`;
 }

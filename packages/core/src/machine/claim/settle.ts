@@ -73,7 +73,7 @@ function resolve(tx: Transaction, vm: Vm, collisions: readonly Collision[]): voi
     applyTrialResult(tx, vm, { generation: vm.revision.generation, outcome: 'failed', message });
     memberFailed(tx, vm, message);
   } else if (vm.status.pid === undefined) {
-    stopFor(tx, vm.name, collisionAdvice(vm.name, lasting));
+    stopFor(tx, vm.name, collisionAdvice(vm, lasting));
   }
 }
 

@@ -245,7 +245,7 @@ function draftClone(
       ? [`${name} has no data on volumes, so no file is copied`]
       : guestNotes(name, spec.source)),
     ...(spec.source.shares ?? []).map((share) => `the folder ${share.name} is not copied`),
-    ...(collisions.length === 0 ? [] : [`${to} stays stopped, because ${collisionAdvice(to, collisions)}`]),
+    ...(collisions.length === 0 ? [] : [`${to} stays stopped, because ${collisionAdvice(vm, collisions)}`]),
   ];
   return { vm, source, data, host, notes };
 }

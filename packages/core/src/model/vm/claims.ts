@@ -31,11 +31,6 @@ export function hasClaim(claims: readonly Claim[] | undefined, { type, id, hostI
   return claims?.some((one) => one.type === type && one.id === id && one.hostId === hostId) === true;
 }
 
-/** Whether a user may declare a claim shared. Two guests with one MAC or one image never work. */
-export function isShareable({ type }: Claim): boolean {
-  return type !== 'mac' && type !== 'image';
-}
-
 /** Whether the guest can write to a place by a path that does not depend on the name of its VM. */
 export function isWrittenByFullPath(place: DataPlace): boolean {
   return isOnDisk(place) && place.readOnly !== true && (place.fullPath ?? place.path).startsWith('/');
@@ -98,7 +93,9 @@ export function claimsOf(vm: Vm, evaluated: Evaluated | undefined): readonly Cla
 function blockOf({ spec: { source }, status }: Vm): string | undefined {
   if (source.kind !== 'flake') return undefined;
   const repository = source.ref.replace(/\?.*/, '').replace(/^((?:github|gitlab|sourcehut):[^/]+\/[^/]+)\/.*/, '$1');
-  return `${repository}#${status.evaluated?.guest?.attribute ?? source.attribute}`;
+  // One repository may have several flakes.
+  const folder = /[?&]dir=([^&]+)/.exec(source.ref)?.[1];
+  return `${repository}${folder === undefined ? '' : `?dir=${folder}`}#${status.evaluated?.guest?.attribute ?? source.attribute}`;
 }
 
 type Lineage = Pick<ReleasedGuest, 'uid' | 'block'>;
@@ -142,15 +139,9 @@ export function isSameThing(a: Pick<Claim, 'hostId'>, b: Pick<Claim, 'hostId'>):
   return a.hostId === undefined || b.hostId === undefined || a.hostId === b.hostId;
 }
 
-/** Whether `claim` of `vm` collides with what another guest holds. `isTwin` says whether that is a twin of the VM. */
-export function collides(
-  vm: Vm,
-  claim: Claim,
-  other: Pick<Vm, 'claims' | 'sharedClaims'>,
-  isTwin: () => boolean,
-): boolean {
+/** Whether a claim of a VM collides with what another guest holds. `isTwin` says whether that is a twin of the VM. */
+export function collides(claim: Claim, other: Pick<Vm, 'claims'>, isTwin: () => boolean): boolean {
   const key = claimKey(claim);
-  if (vm.sharedClaims?.includes(key) || other.sharedClaims?.includes(key)) return false;
   if (!other.claims?.some((held) => claimKey(held) === key && isSameThing(held, claim))) return false;
   // A folder that two configurations name is meant to be shared.
   return (claim.type !== 'share' && claim.type !== 'folder') || isTwin();
