@@ -34,6 +34,7 @@ let
   nixHome = "/var/lib/${nixUser}";
 
   usesSoftdog = cfg.settings.fence.kernel_watchdog != false;
+  hasIpmiWatchdog = builtins.elem "ipmi_watchdog" config.boot.kernelModules;
 
   guestSources = import ./guest-sources.nix { inherit config lib options pkgs; };
 
@@ -492,7 +493,7 @@ in
       ];
       # The driver for IPMI has only the old device, which udev does not list as a watchdog.
       systemd.settings.Manager.WatchdogDevice = mkSuggestion (
-        if builtins.elem "ipmi_watchdog" config.boot.kernelModules then "/dev/watchdog" else "/dev/watchdog-hardware"
+        if hasIpmiWatchdog then "/dev/watchdog" else "/dev/watchdog-hardware"
       );
       # A switch applies no new rule to existing devices. systemd would lose its hardware watchdog until the next boot.
       systemd.services.n3x-watchdog-link = {
@@ -508,6 +509,11 @@ in
           ];
         };
       };
+    })
+
+    # The driver for IPMI asks for its device only once it has an interface, and gives up if softdog has taken it by then.
+    (mkIf (usesSoftdog && hasIpmiWatchdog) {
+      environment.etc."modprobe.d/n3x-softdog.conf".text = "softdep softdog pre: ipmi_si ipmi_ssif ipmi_watchdog\n";
     })
 
     (mkIf cfg.restartAfterFailedBoot {

@@ -165,6 +165,7 @@ in
   extraModules = config.boot.extraModulePackages or [ ];
   inherit (config.boot) kernelModules;
   watchdogDevice = config.systemd.settings.Manager.WatchdogDevice or null;
+  softdogOrder = config.environment.etc."modprobe.d/n3x-softdog.conf".text or null;
   udev = config.services.udev.packages;
   lvmConfig = config.environment.etc."lvm/lvm.conf".text or null;
   initrdUdev = config.boot.initrd.services.udev.packages or [ ];

@@ -64,6 +64,8 @@ t.test('the module', async (t) => {
   t.same(watchdog(module('{ enable = true; settings.fence.kernel_watchdog = false; }')), [false, false, null]);
   const withIpmi = module('{ enable = true; }', 'boot.kernelModules = [ "ipmi_watchdog" ];');
   t.same(watchdog(withIpmi), ['auto', true, '/dev/watchdog']);
+  t.match(withIpmi['softdogOrder'], /^softdep softdog pre: ipmi_si .*ipmi_watchdog\n$/, 'IPMI gets the old device');
+  t.equal(plain['softdogOrder'], null);
 
   t.match(plain, { firewall: { interfaces: { 'n3-br+': { allowedUDPPorts: [53, 67] } } } });
   const { firewall, nftables, nftablesUnit } = module('{ enable = true; openFirewall = true; }', 'nftables = true;');
