@@ -185,6 +185,16 @@ async function isolation(nix: Nix): Promise<void> {
   });
   deepEqual(await read('router'), { ...common, interfaces: ['tap n3-t1234-0 02:00:00:00:01:04'], shares: [] });
   partialDeepStrictEqual(await read('sandbox'), { isRunner: true, cid: 1234, setsUp: true });
+  const links = [
+    'qemu.extraArgs = [ "-nic" "none" "-device" "virtio-rng-pci" ];',
+    'qemu.extraArgs = [ "-netdev" "bridge,id=lan,br=br0" "-device" "virtio-net-pci,netdev=lan" ];',
+    'hypervisor = "cloud-hypervisor"; cloud-hypervisor.extraArgs = [ "--net" "tap=lan" ];',
+    'hypervisor = "firecracker"; firecracker.extraConfig.network-interfaces = [ { host_dev_name = "lan"; } ];',
+  ];
+  const builds = `map (module: (builtins.tryEval ((${ISOLATION}) (lib.nixosSystem {
+    modules = [ microvm.nixosModules.microvm { nixpkgs.hostPlatform = "x86_64-linux"; } module ];
+  })).config.microvm.preStart).success) [ ${links.map((options) => `{ microvm = { ${options} }; }`).join(' ')} ]`;
+  deepEqual(await nix.evaluate(builds), [true, false, false, false], 'links beside microvm.interfaces are refused');
 }
 
 export function microvmVmsItems(): Item[] {

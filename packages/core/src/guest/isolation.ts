@@ -9,6 +9,9 @@ import { nixString } from './nix-text.ts';
 /** Size in MiB of the empty image that replaces one without a size. */
 const EMPTY_IMAGE_MIB = 1024;
 
+/** Flags of the hypervisors that give a guest a link. */
+const LINK_FLAGS = 'netdev|nic|net|tap-name|tap-fd|host-ip';
+
 /** The VM of a test. */
 interface TestVm {
   readonly allocation: Allocation;
@@ -23,6 +26,7 @@ interface TestVm {
  * - Each writable path outside the directory becomes an empty one in it. If it ends with the path of a restored volume,
  *   the configuration has spelled the original's directory in full, and it becomes that path.
  * - Forwarded ports, devices and the vsock id belong to the original.
+ * - A link in the hypervisor's own settings cannot be replaced, so it fails the evaluation.
  */
 export function isolatedGuest({ allocation: { cid }, volumes = [] }: TestVm): string {
   const restored = volumes.flatMap(({ declared }) => (declared === undefined ? [] : nixString(declared.path)));
@@ -46,6 +50,11 @@ export function isolatedGuest({ allocation: { cid }, volumes = [] }: TestVm): st
             );
             socket = path: if path != null && isOutside path then baseNameOf path else path;
             taps = indexed (at: one: { type = "tap"; id = "n3-t${cid}-\${at}"; inherit (one) mac; }) own.interfaces;
+            words = toString (config.microvm.\${own.hypervisor}.extraArgs or [ ]);
+            isForeign = link: !builtins.any (tap: tap.id == link.host_dev_name or "") taps;
+            hasOtherLink = builtins.match "(.* )?--?(${LINK_FLAGS})[= ].*" (builtins.replaceStrings [ "-nic none" "-net none" ] [ "" "" ] words) != null
+              || own.hypervisor == "firecracker" && builtins.any isForeign (config.microvm.firecracker.extraConfig.network-interfaces or [ ]);
+            refusal = "a test could join the original's network through the extraArgs or extraConfig of microvm.\${own.hypervisor}: declare its links in microvm.interfaces, or check the backup with \`n3xctl backup verify\`";
             ip = if pkgs ? iproute2 then "\${pkgs.iproute2}/bin/ip" else "ip";
             queues = lib.optionalString (config.microvm.declaredRunner.passthru.tapMultiQueue or false) " multi_queue";
             deaf = id: ''
@@ -73,7 +82,7 @@ export function isolatedGuest({ allocation: { cid }, volumes = [] }: TestVm): st
               vsock.cid = force (if own.vsock.cid == null then null else ${cid});
               registerWithMachined = force false;
               socket = force (socket own.socket);
-              preStart = force (builtins.replaceStrings (map (one: one.from) moved) (map (one: one.to) moved) own.preStart);
+              preStart = force (if hasOtherLink then throw refusal else builtins.replaceStrings (map (one: one.from) moved) (map (one: one.to) moved) own.preStart);
               volumes = force (indexed (at: one:
                 if !isWritten one.image one then one
                 else one // { image = image at one; autoCreate = true; size = if one.autoCreate then one.size else ${EMPTY_IMAGE_MIB}; }
