@@ -11,7 +11,8 @@ import { writeFile } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
 import { namesIn, readIfThere, unlessMissing } from '../../base/files.ts';
 import { ofFamily } from './addresses.ts';
-import { type FoundLinks, LINK_PREFIX, namesOf } from './links.ts';
+import type { GuardedLink } from './limit-rules.ts';
+import { type FoundLinks, LINK_PREFIX, type Link, namesOf } from './links.ts';
 import { call } from './programs.ts';
 import { TABLE } from './tables.ts';
 
@@ -19,6 +20,7 @@ const OFF = '0';
 const FOR_GUESTS = '2';
 /** Stands for `net.ipv4.ip_forward`. */
 const ALL = 'all';
+const REDIRECTS = '/proc/sys/net/ipv4/conf/all/accept_redirects';
 /** Where admins configure forwarding: the files and folders of sysctl.d(5) and systemd.network(5). */
 const SETTINGS = {
   files: ['/etc/sysctl.conf', '/etc/systemd/networkd.conf'],
@@ -44,20 +46,42 @@ function needsForwarding({ networks, ports, clusterPorts = [] }: HostNetworks): 
   return isGateway || ports.length + clusterPorts.length > 0;
 }
 
+function isTap({ linkinfo }: Link): boolean {
+  return linkinfo?.info_kind === 'tun' && linkinfo.info_data?.['type'] === 'tap';
+}
+
+/** Whether a link is the routed tap of a guest. The tap of a VPN has a subnet, and does not belong to microvm.nix. */
+function isRoutedTap(link: Link): boolean {
+  const isOfGuest = link.linkinfo?.info_data?.['user'] === 'microvm' || link.addr_info?.[0]?.prefixlen === 32;
+  return isTap(link) && link.master === undefined && isOfGuest;
+}
+
+/** The routed taps of guests, also of those that n3x does not manage. */
+export function routedTaps({ links }: FoundLinks): string[] {
+  return [...links].flatMap(([name, link]) => (isRoutedTap(link) && !name.startsWith(LINK_PREFIX) ? name : []));
+}
+
 /** The host's own links on which it may get packets to route. */
-function routingLinks({ links }: FoundLinks): { name: string; isBridge: boolean }[] {
+function routingLinks({ links }: FoundLinks): GuardedLink[] {
+  const hasOnlyTaps = (bridge: string) => {
+    const ports = [...links.values()].filter(({ master }) => master === bridge);
+    return ports.length > 0 && ports.every(isTap);
+  };
   return [...links]
     .filter(([name, { addr_info = [] }]) => {
       const hasIpv4 = addr_info.some(({ local }) => local?.includes('.'));
       return hasIpv4 && name !== 'lo' && !name.startsWith(LINK_PREFIX);
     })
-    .map(([name, { linkinfo }]) => ({ name, isBridge: linkinfo?.info_kind === 'bridge' }));
+    .map(([name, link]) => {
+      const isBridge = link.linkinfo?.info_kind === 'bridge';
+      return { name, isBridge, hasOnlyGuests: isBridge ? hasOnlyTaps(name) : isRoutedTap(link) };
+    });
 }
 
 /** The links that forward, or are about to, only for n3x. The firewall must guard them before they are switched on. */
-export async function linksToGuard(found: FoundLinks, wanted: HostNetworks): Promise<ReturnType<typeof routingLinks>> {
+export async function linksToGuard(found: FoundLinks, wanted: HostNetworks): Promise<GuardedLink[]> {
   if (!needsForwarding(wanted)) return [];
-  const guarded: ReturnType<typeof routingLinks> = [];
+  const guarded: GuardedLink[] = [];
   for (const link of routingLinks(found)) {
     if ([OFF, FOR_GUESTS].includes((await settingOf(link.name)) ?? '')) guarded.push(link);
   }
@@ -89,19 +113,19 @@ export async function endForwarding({ links }: FoundLinks, guarded: readonly { n
 }
 
 /** Whether anything but n3x gives a sign that it needs the host to route. `ruleset` is from `nft list ruleset`. */
-async function othersRoute({ links }: FoundLinks, ruleset: string): Promise<boolean> {
+async function othersRoute(found: FoundLinks, ruleset: string): Promise<boolean> {
   const foreign = ruleset.split(/^(?=table )/m).filter((table) => !/^table \w+ n3x/.test(table));
   if (foreign.some((table) => /masquerade|snat|dnat to|hook forward.*policy accept;\s+[^\s}]/i.test(table)))
     return true;
   if ((await readIfThere('/proc/self/net/ip_tables_names'))?.includes('nat') === true) return true;
   // A VPN, or a guest with a routed tap or a container with a routed veth.
-  const leadsElsewhere = [...links.values()].some(
+  const leadsElsewhere = [...found.links.values()].some(
     ({ master, linkinfo, addr_info = [] }) =>
       master === undefined &&
       (['tun', 'wireguard'].includes(linkinfo?.info_kind ?? '') ||
         (linkinfo?.info_kind === 'veth' && addr_info.length === 0)),
   );
-  if (leadsElsewhere) return true;
+  if (leadsElsewhere || routingLinks(found).some(({ hasOnlyGuests }) => hasOnlyGuests)) return true;
   const files = [...SETTINGS.files];
   for (const folder of SETTINGS.folders) {
     const names = (await namesIn(folder)).filter((name) => /\.(?:conf|network)$/.test(name));
@@ -123,7 +147,10 @@ export async function takeBackForwarding(exec: Exec, found: FoundLinks, wanted: 
   if (!(await hasChain('routed')) || (await hasChain('leaving'))) return false;
   const ruleset = await call(exec, ['nft', '--terse', 'list', 'ruleset']);
   if (ruleset.code !== 0 || (await othersRoute(found, ruleset.stdout))) return false;
+  const redirects = await readIfThere(REDIRECTS);
   await writeFile(fileOf(ALL), OFF);
   await startForwarding(wanted, routingLinks(found));
+  // The kernel has switched this on, whatever the admin had chosen.
+  if (redirects !== undefined) await writeFile(REDIRECTS, redirects);
   return true;
 }

@@ -158,25 +158,43 @@ function projectRules({ networks, limits = NO_LIMITS }: HostNetworks): { lines: 
   };
 }
 
+/** A link that forwards only for n3x. */
+export interface GuardedLink {
+  readonly name: string;
+  readonly isBridge: boolean;
+  /** Whether it is a routed tap, or a bridge of nothing but taps. The host is the gateway of such guests too. */
+  readonly hasOnlyGuests: boolean;
+}
+
 /** What a host's tables need besides its networks. */
 export interface HostSituation {
   readonly surroundings: Surroundings;
-  /** The links that forward only for n3x. */
-  readonly guardedLinks: readonly { readonly name: string; readonly isBridge: boolean }[];
+  readonly guardedLinks: readonly GuardedLink[];
+  readonly routedTaps: readonly string[];
+}
+
+/** Rules that drop what the guarded links would route for other machines. n3xd switches only IPv4 on. */
+function guardRules({ guardedLinks, routedTaps }: HostSituation): string[] {
+  if (guardedLinks.length === 0) return [];
+  return [
+    'meta nfproto ipv6 accept',
+    'oifname "n3-br*" accept',
+    ACCEPT_ESTABLISHED,
+    ...anyOf('oifname', quoted(routedTaps), 'accept'),
+    ...guardedLinks.map(({ name, isBridge, hasOnlyGuests }) => {
+      // With br_netfilter, the packets that only cross a bridge come here too.
+      const routed = isBridge ? `iifname "${name}" oifname != "${name}"` : `iifname "${name}"`;
+      return `${routed} ${hasOnlyGuests ? 'goto leaving' : 'drop'}`;
+    }),
+  ];
 }
 
 /** Returns the `lines` of further chains for the `inet` table, and the `rules` that end its chain `routed`. */
-export function routedLimits(
-  wanted: HostNetworks,
-  { surroundings, guardedLinks }: HostSituation,
-): { lines: string[]; rules: string[] } {
+export function routedLimits(wanted: HostNetworks, situation: HostSituation): { lines: string[]; rules: string[] } {
+  const { surroundings } = situation;
   const passes = [ACCEPT_ESTABLISHED, ...byAddress('saddr', exemptAddresses(wanted), 'accept')];
   const resolvers = [...surroundings.resolvers, ...wanted.networks.flatMap(({ dns }) => dns)];
   const projects = projectRules(wanted);
-  const strangers = guardedLinks.map(({ name, isBridge }) =>
-    // With br_netfilter, the packets that only cross a bridge come here too.
-    isBridge ? `iifname "${name}" oifname != "${name}" drop` : `iifname "${name}" drop`,
-  );
   return {
     lines: [
       ...projects.lines,
@@ -198,10 +216,6 @@ export function routedLimits(
         'filter hook input priority -4',
       ),
     ],
-    rules: [
-      ...projects.rules,
-      'iifname "n3-br*" oifname != "n3-br*" goto leaving',
-      ...(strangers.length === 0 ? [] : ['oifname "n3-br*" accept', ACCEPT_ESTABLISHED, ...strangers]),
-    ],
+    rules: [...projects.rules, 'iifname "n3-br*" oifname != "n3-br*" goto leaving', ...guardRules(situation)],
   };
 }

@@ -32,7 +32,7 @@ import { Watcher } from '../../base/watcher.ts';
 import { announceGatewayToArrivals } from './arrivals.ts';
 import { ClusterAddress } from './cluster-address.ts';
 import { Firewall } from './firewall.ts';
-import { endForwarding, linksToGuard, startForwarding, takeBackForwarding } from './forwarding.ts';
+import { endForwarding, linksToGuard, routedTaps, startForwarding, takeBackForwarding } from './forwarding.ts';
 import { LanConnector } from './lan-connector.ts';
 import { leftoverCommands, listBridges, withOwnAddresses } from './lan-links.ts';
 import {
@@ -348,7 +348,8 @@ export class NetworkDriver implements NetworkPort {
     // A view's server must listen before the tables lead to it.
     await this.#serveNames(this.#viewServers, () => this.#viewServers.serve(wanted));
     const surroundings = await findSurroundings(this.#options.links ?? { cluster: null, storage: null });
-    const firewall = await this.#firewall.keep({ ...wanted, lans }, { surroundings, guardedLinks });
+    const situation = { surroundings, guardedLinks, routedTaps: routedTaps(before) };
+    const firewall = await this.#firewall.keep({ ...wanted, lans }, situation);
     await this.#viewServers.prune(wanted);
     if (firewall !== undefined) facts.firewall = firewall.slice(0, 256);
     if (needsNoNetworking(wanted)) await rm(tablesFile, { force: true });

@@ -33,9 +33,9 @@ export interface Surroundings {
   readonly closed: ClosedNetworks;
   /** The host's name servers. Guests may ask them on a closed network too. */
   readonly resolvers: readonly string[];
+  /** The VXLAN links of k3s. */
+  readonly flannelLinks: readonly string[];
 }
-
-export const NO_SURROUNDINGS: Surroundings = { closed: { links: [], subnets: [] }, resolvers: [] };
 
 /** The addresses at which other machines may reach the host, IPv4 first. Those on n3x's own links are left out. */
 export function linkAddresses(): LinkAddress[] {
@@ -110,9 +110,10 @@ async function defaultRoutes(): Promise<DefaultRoute[]> {
 
 /** Looks at the host. It starts no program. */
 export async function findSurroundings(settings: LinkSettings): Promise<Surroundings> {
-  if (settings.cluster === null && settings.storage === null) return NO_SURROUNDINGS;
   const resolvers = (await linesOf('/etc/resolv.conf')).flatMap(([word, address = '']) =>
     word === 'nameserver' && parseAddress(address) !== undefined ? [address] : [],
   );
-  return { closed: closedNetworks(settings, linkAddresses(), await defaultRoutes()), resolvers };
+  const addresses = linkAddresses();
+  const flannelLinks = addresses.flatMap(({ link }) => (/^flannel(?:-v6)?\.\d+$/.test(link) ? link : []));
+  return { closed: closedNetworks(settings, addresses, await defaultRoutes()), resolvers, flannelLinks };
 }

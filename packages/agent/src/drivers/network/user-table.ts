@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 import { OWN_PORTS } from '@n3x/core/model/network/own-ports';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { type HostNetworks, NO_LIMITS } from '@n3x/core/ports/networks';
+import { ofFamily } from './addresses.ts';
 import type { GroupMatch } from './control-groups.ts';
 import {
   ACCEPT_OPEN_TCP,
@@ -14,6 +15,7 @@ import {
   closedLanRules,
   closedNetworkRules,
   ownPortRules,
+  quoted,
   TO_NAME_SERVER,
   TUNNEL_MARK,
 } from './limit-rules.ts';
@@ -25,7 +27,8 @@ import type { Surroundings } from './surroundings.ts';
 
 const LOOPBACK = ['127.0.0.0/8', '::1'];
 /** The addresses of systemd-resolved, which knows the names of all VMs. */
-const RESOLVED = '{ 127.0.0.53, 127.0.0.54 }';
+const RESOLVED = ['127.0.0.53', '127.0.0.54'];
+const FLANNEL_PORT = 8472;
 const REFUSE = 'goto refuse';
 
 /** A guest whose hypervisor runs, or is about to. */
@@ -59,11 +62,13 @@ function commonChains({ wanted, surroundings }: UserTableInput): string[] {
   return [
     ...chain('refuse', ['meta l4proto tcp reject with tcp reset', 'drop']),
     ...chain('host', [
+      // The hypervisor asks the host's name server for its guest, wherever that is.
       ...byAddress('daddr', LOOPBACK, `${TO_NAME_SERVER} accept`),
+      ...byAddress('daddr', surroundings.resolvers, `${TO_NAME_SERVER} accept`),
       ...byAddress('daddr', [...LOOPBACK, ...bridgeAddresses(wanted.networks)], REFUSE),
       // A guest can send from the socket of a published port.
       `udp sport < 1024 ${REFUSE}`,
-      ...closedNetworkRules(surroundings, REFUSE),
+      ...closedNetworkRules({ ...surroundings, resolvers: [] }, REFUSE),
       ...ownPortRules(withPorts, ['fib daddr type { local, broadcast, multicast }'], REFUSE),
     ]),
     ...chain('rest', [`oifname "n3-br*" ${REFUSE}`, ...closedLanRules(wanted, REFUSE), 'accept']),
@@ -81,32 +86,40 @@ function byGroup(map: string, guests: readonly FilteredGuest[], targetOf: (guest
   };
 }
 
-/** The chains that lead queries for systemd-resolved to the name server of the guest's project. */
-function nameChains({ wanted, guests }: UserTableInput): string[] {
+/** The chains that lead queries for a server that knows all VMs to the name server of the guest's project. */
+function nameChains({ wanted, surroundings, guests }: UserTableInput): string[] {
   const server = userNameServer(wanted);
   const views = placeViews(wanted);
   const portOf = ({ name }: FilteredGuest) => views.find(({ vms }) => vms.includes(name))?.port;
   const askers = guests.filter((guest) => portOf(guest) !== undefined);
   if (server === undefined || askers.length === 0) return [];
   const { lines, rules } = byGroup('askers', askers, (guest) => `view${portOf(guest)}`);
+  const own = ofFamily(bridgeAddresses(wanted.networks), 'ipv4');
+  const knowAll = [...RESOLVED, ...surroundings.resolvers.filter((one) => own.includes(one))];
   return [
     ...[...new Set(askers.map(portOf))].flatMap((port) =>
       chain(`view${port}`, [`meta l4proto { tcp, udp } dnat ip to ${server}:${port}`]),
     ),
     ...lines,
     ...chain('queries', rules),
-    ...chain('names', [`ip daddr ${RESOLVED} ${TO_NAME_SERVER} goto queries`], 'nat hook output priority -101'),
+    ...chain('names', anyOf('ip daddr', knowAll, `${TO_NAME_SERVER} goto queries`), 'nat hook output priority -101'),
   ];
 }
 
 /** The chain for all output of the host. It comes before NAT, so a published port is just a port of the host. */
-function outputChain({ networks }: HostNetworks, guestRules: readonly string[]): string[] {
+function outputChain({ wanted: { networks }, surroundings }: UserTableInput, guestRules: readonly string[]): string[] {
   const tunnelRules = [
     `udp dport ${VXLAN_PORT} meta mark ${TUNNEL_MARK} accept`,
     `oifname "n3-br*" meta mark 0 meta mark set ${TUNNEL_MARK}`,
   ];
   const rules = [...(networks.length === 0 ? [] : tunnelRules), ACCEPT_OPEN_TCP, 'ct direction reply accept'];
-  return chain('from', [...rules, ...guestRules], 'filter hook output priority -150');
+  // Only after the NAT of Kubernetes is it known that a packet for a port of the host leads to a pod on another one.
+  const toPods = anyOf('oifname', quoted(surroundings.flannelLinks), `meta mark set ${TUNNEL_MARK}`);
+  if (toPods.length > 0) rules.unshift(`udp dport ${FLANNEL_PORT} meta mark ${TUNNEL_MARK} accept`);
+  return [
+    ...chain('from', [...rules, ...guestRules], 'filter hook output priority -150'),
+    ...(toPods.length === 0 ? [] : chain('pods', toPods, 'filter hook postrouting priority 200')),
+  ];
 }
 
 export function userTableOf(input: UserTableInput): UserTable {
@@ -128,7 +141,7 @@ export function userTableOf(input: UserTableInput): UserTable {
     ...common,
     ...[...chains].flatMap(([text, name]) => chain(name, text.split('\n'))),
     ...lines,
-    ...outputChain(wanted, rules),
+    ...outputChain(input, rules),
     ...nameChains(input),
   ];
   const content = JSON.stringify([body, guests.map(({ group }) => group.id)]);
@@ -139,6 +152,6 @@ export function userTableOf(input: UserTableInput): UserTable {
   return {
     chain: hashChain,
     text: script([...chain(hashChain, ['return']), ...body]),
-    standIn: script([...common, ...outputChain(wanted, byOwner)]),
+    standIn: script([...common, ...outputChain(input, byOwner)]),
   };
 }
