@@ -8,7 +8,7 @@ import { vmsOfProject } from '@n3x/core/machine/state/project-use';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Note, noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm/vm';
-import { sharingAtStart, yieldingCopyNotes } from '@n3x/core/notes/collisions';
+import { firstStartNotes, sharingAtStart, yieldingCopyNotes } from '@n3x/core/notes/collisions';
 import { leftDataNotes } from '@n3x/core/notes/data-places';
 import { liveMigrationObstacle, newVmNotes } from '@n3x/core/notes/new-vm';
 import { notesToRepeat } from '@n3x/core/notes/once';
@@ -90,7 +90,7 @@ async function startVm(call: Call<'startVm'>): Promise<RouteResult<'startVm'>> {
   if (sharing !== undefined) call.requireConsent([sharing.note]);
   const shares = sharing && { shares: sharing.shares };
   const command = { type: 'vmSetPower', name, power: 'running', ...shares, ...condition(call) } as const;
-  return await runVmCommand(call, command, vm && yieldingCopyNotes(state, vm));
+  return await runVmCommand(call, command, vm && [...firstStartNotes(state, vm), ...yieldingCopyNotes(state, vm)]);
 }
 
 /** `POST /v1/vms/:name/stop` */

@@ -5,7 +5,7 @@ import type { HostFacts } from '../../model/host/host.ts';
 import type { Evaluated } from '../../model/vm/revision.ts';
 import type { Vm, VmSpecInput, VmStatus } from '../../model/vm/vm.ts';
 import type { DataPlace } from '../../model/volume/data-place.ts';
-import { sharingAtStart, yieldingCopyNotes } from '../../notes/collisions.ts';
+import { firstStartNotes, sharingAtStart, yieldingCopyNotes } from '../../notes/collisions.ts';
 import { localStorageNotes } from '../../notes/data-places.ts';
 import { sampleFacts, sampleSettings } from '../sample.ts';
 import { said } from '../snapshot/test-cluster.ts';
@@ -195,6 +195,29 @@ t.test('a clone with the folder of its original stays stopped, and another VM ma
   const cloned = lab.apply({ type: 'vmClone', name: 'media', to: 'copy', uid: 'c', power: 'running' });
   t.match(cloned.ok && cloned.values?.['notes'], /copy stays stopped, because VM media has the folder films/);
   t.equal(lab.vm('copy').power, 'stopped');
+});
+
+t.test('the first start of a copy can declare an address of its original shared', async (t) => {
+  const guest = { guest: { addresses: ['10.0.0.7'] } };
+  const modules = [{ kind: 'text' as const, name: 'lan.nix', text: '{ }' }];
+  const lab = withWiki(guest, { source: { kind: 'inline', modules, interfaces: [{ type: 'bridge', bridge: 'br0' }] } });
+  const cloned = lab.apply({ type: 'vmClone', name: 'wiki', to: 'copy', uid: 'c', power: 'running' });
+  t.match(cloned.ok && cloned.values?.['notes'], /run `n3xctl vm start copy --yes`/);
+  const sharing = sharingAtStart(lab.state, lab.vm('copy'));
+  t.match(sharing, { shares: ['address 10.0.0.7'], note: { code: 'BothUse' } });
+  t.equal(lab.power('copy', 'running', sharing?.shares), 'ok');
+  t.ok(lab.build('copy', 1, {}, guest).mayStart('copy'));
+});
+
+t.test('the first start of a copy is judged by its original, until the copy is changed', async (t) => {
+  const modules = [{ kind: 'text' as const, name: 'lan.nix', text: '{ }' }];
+  const lab = withWiki(LAN, { source: { kind: 'inline', modules } });
+  t.equal(said(lab.apply({ type: 'vmClone', name: 'wiki', to: 'copy', uid: 'c', power: 'stopped' })), 'ok');
+  t.equal(sharingAtStart(lab.state, lab.vm('copy')), undefined);
+  t.match(firstStartNotes(lab.state, lab.vm('copy')), [{ message: /probably stop copy .* VM wiki has the MAC/ }]);
+  const { spec } = lab.vm('copy');
+  lab.apply({ type: 'vmUpdate', name: 'copy', spec: { ...spec, memoryMib: 768 }, rebuild: false });
+  t.same(firstStartNotes(lab.state, lab.vm('copy')), []);
 });
 
 t.test('an update that takes the address of another guest is rolled back', async (t) => {
