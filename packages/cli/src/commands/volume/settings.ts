@@ -11,7 +11,7 @@ import { type PoolRow, poolTable } from '../../output/pool-text.ts';
 import { replicationText, scheduleText } from '../../output/replica-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseProtection } from '../../sdk/requests/protection.ts';
-import { parseDiskSize } from '../../sdk/requests/volume.ts';
+import { parseSize, requireUnit } from '../../sdk/requests/volume.ts';
 import { formatMemory } from '../../sdk/texts/memory.ts';
 import { showList } from '../../verbs/listing.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
@@ -27,7 +27,8 @@ export async function grow(
   flags: { readonly wait?: boolean },
 ): Promise<void> {
   context.refuseStale();
-  const mib = parseDiskSize('size', size.replace(/^\+/, ''));
+  requireUnit('size', size);
+  const mib = parseSize('size', size.replace(/^\+/, ''));
   const waits = flags.wait !== false;
   const { request: deadline, whole } = waitDeadlines(context, waits);
   const before = await context.call('getVolume', { deadline, params: { ref: volumeArg } });

@@ -44,6 +44,7 @@ t.test('wrong input gets one line, and changes nothing', async (t) => {
     ['volume snapshot delete old', /snapshot old is ambiguous \(s\d+ of web\/data,logs; s\d+ of db\/data\)/],
     ['volume snapshot restore web-data', /name the snapshot after the volume web-data/],
     ['volume snapshot restore web/data olt', /snapshot olt of volume web.data does not exist: did you mean old/],
+    ['volume grow web-data +10', /size: \+10 needs a unit, such as \+10G/],
     ['volume grow web-data large', /size: .*large/],
     ['volume set web-data keep=0', /keep: "0" does not work: it keeps nothing/],
     ['volume set web-data replicate=5', /replicate: "5" has no unit/],

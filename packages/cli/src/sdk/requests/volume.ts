@@ -23,11 +23,16 @@ export function parseSize(flag: string, text: string): number {
   return size.mib;
 }
 
-/** Like {@link parseSize}, for a disk. It needs a unit, because users of Proxmox mean GiB by a bare number. */
-export function parseDiskSize(flag: string, text: string): number {
-  const bare = /^\s*(\d+(?:\.\d+)?)\s*$/.exec(text)?.[1];
+/** Throws `UsageError` if the size of a disk has no unit, because users of Proxmox mean GiB by a bare number. */
+export function requireUnit(flag: string, text: string): void {
+  const bare = /^\s*(\+?\d+(?:\.\d+)?)\s*$/.exec(text)?.[1];
   if (bare !== undefined)
     throw new UsageError(`${flag}: ${bare} needs a unit, such as ${bare}G for GiB or ${bare}M for MiB`);
+}
+
+/** Like {@link parseSize}, for a disk. */
+export function parseDiskSize(flag: string, text: string): number {
+  requireUnit(flag, text);
   return parseSize(flag, text);
 }
 
