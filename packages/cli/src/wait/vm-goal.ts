@@ -28,6 +28,7 @@ export type GoalState =
 
 /** The VM as it was when the command changed it. */
 export type VmBaseline = Pick<VmView, 'uid' | 'generation' | 'restarts' | 'revision' | 'pending'> & {
+  readonly deleting?: boolean;
   readonly status?: Pick<VmView['status'], 'phase' | 'sinceMs'> & { readonly reason?: string };
 };
 
@@ -99,6 +100,8 @@ export function checkGoal(goal: VmGoal, baseline: VmBaseline, vm: VmView): GoalS
 /** The change by another user that has made the goal unreachable, if any. */
 function conflictText(goal: VmGoal, baseline: VmBaseline, vm: VmView): string | undefined {
   if (vm.uid !== baseline.uid) return 'someone else deleted it and created another one';
+  // A forced stop ends a deletion that waits for the guest.
+  if (vm.deleting && goal === 'stopped' && baseline.deleting === true) return undefined;
   if (vm.deleting) return 'someone else is deleting it';
   const shouldRun = goal !== 'stopped';
   return (vm.power === 'running') === shouldRun ? undefined : `someone else set it to ${vm.power}`;

@@ -51,6 +51,14 @@ t.test('create waits until the guest has booted, quietly where there is no termi
   t.same(await run.result, { code: 0, stdout: 'vm web: created (running on n1)\n', stderr: '' });
 });
 
+t.test('a forced stop of a VM that is being deleted succeeds when the VM is gone', async (t) => {
+  const world = new World(await ApiDouble.start(t));
+  world.vm = makeVm({ deleting: true });
+  const run = startCli(['vm', 'stop', 'web', '--force', '--wait', '--socket', world.api.socket]);
+  await world.become(null);
+  t.match(await run.result, { code: 0, stdout: /^vm web: stopped/ });
+});
+
 t.test('on a terminal the phases are seen', async (t) => {
   const world = new World(await ApiDouble.start(t));
   const run = startCli([...CREATE, '--socket', world.api.socket], { stderrIsTerminal: true });

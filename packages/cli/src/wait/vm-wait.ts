@@ -147,7 +147,7 @@ class VmPoller {
       state = checkGoal(goal, this.#baseline, vm);
     } catch (error) {
       if (error instanceof N3xError && error.code === ERROR_CODES.notFound) {
-        if (goal === 'gone') return true;
+        if (goal === 'gone' || (goal === 'stopped' && this.#baseline.deleting === true)) return true;
         throw new CommandFailure(ERROR_CODES.notFound, `vm ${name} was deleted by someone else`, { cause: error });
       }
       // `run` reports the timeout, with the VM's state.
