@@ -17,6 +17,16 @@ t.test('a directory loses no file', async (t) => {
   t.match(await runCli(['apply', '-f', '.', '--prune'], { cwd, env }), { code: 2, stderr: /vms.json is empty/ });
 });
 
+t.test('a hidden value of an export is refused with its file and its VM', async (t) => {
+  const cwd = scratchDirectory(t);
+  const source = '{ kind: inline, modules: [{ kind: text, name: a.nix, text: (hidden) }] }';
+  writeFileSync(join(cwd, 'all.yaml'), `collection: all\n---\nkind: vm\nname: db\nspec: { source: ${source} }\n`);
+  t.match(await runCli(['apply', '-f', 'all.yaml'], { cwd, env: { N3X_SOCKET: join(cwd, 'none') } }), {
+    code: 2,
+    stderr: /all.yaml:4: db: spec.source.modules.text: \(hidden\) stands for/,
+  });
+});
+
 t.test('a part of a collection does not get its name', async (t) => {
   const items = ['web', 'shop.db'].map((name) => ({
     collection: 'cluster',

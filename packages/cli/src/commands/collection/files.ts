@@ -3,9 +3,11 @@ import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { type Declaration, declarationSchema, firstDuplicate, isNamedInProject } from '@n3x/core/api/collection-routes';
 import { normalized } from '@n3x/core/api/normalize';
+import { HIDDEN_TEXT } from '@n3x/core/base/hidden';
 import { pasteHint } from '@n3x/core/base/text-file';
 import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection/collection';
 import { describeIssues, type Issue, issueLine } from '@n3x/core/model/issues';
+import { findHidden } from '@n3x/core/model/vm/fields/private-values';
 import { z } from 'zod';
 import type { Context } from '../../invocation/context.ts';
 import { reasonOf } from '../../sdk/errors/file-error.ts';
@@ -161,6 +163,9 @@ export async function readFiles(
       }
       const declared = isNamedInProject(kind) ? withQualifiedName(project, found, 'name') : found;
       const object = validated(declarationSchema, { ...declared, value: normalized(declared.value) });
+      const hidden = findHidden(object);
+      if (hidden !== undefined)
+        throw new UsageError(`${found.place(['name'])}: ${object.name}: ${hidden}: ${HIDDEN_TEXT}`);
       bytes += Buffer.byteLength(JSON.stringify(object)) + 1;
       if (objects.push(object) > DECLARED_MAX || bytes > BYTES_MAX) {
         throw new UsageError(
