@@ -17,7 +17,7 @@ const TONES: Readonly<Record<SnapshotView['state'], Tone>> = {
 
 const CONSISTENCY_TEXTS = {
   stopped: 'the guest was stopped',
-  running: 'the guest was running',
+  running: 'the guest was running, so its newest writes may be missing',
   quiesced: 'the guest had frozen its file systems',
 } as const;
 

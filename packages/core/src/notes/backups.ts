@@ -44,18 +44,18 @@ function* endedDutyNotes({ settings: old }: BackupSchedule, { settings }: Backup
   if (!targetsOf(settings).includes(old.target))
     yield {
       code: 'BackupsEnd',
-      message: `it no longer backs up to ${old.target}: the backups there stay, and no longer expire`,
+      message: `the schedule no longer backs up to ${old.target}: the backups there stay, and no longer expire`,
     };
   if (old.copyTo === settings.target && settings.copyTo === undefined)
-    yield { code: 'BackupCopiesEnd', message: 'its backups no longer get a second copy' };
+    yield { code: 'BackupCopiesEnd', message: 'the backups of the schedule no longer get a second copy' };
   if (old.copyTo !== undefined && !targetsOf(settings).includes(old.copyTo)) {
-    const message = `it no longer copies its backups to ${old.copyTo}: the copies there stay, and expire again if you turn this back on`;
+    const message = `the schedule no longer copies its backups to ${old.copyTo}: the copies there stay, and expire again if you turn this back on`;
     yield { code: 'BackupCopiesEnd', message };
   }
   if (old.verifyDays !== undefined && settings.verifyDays === undefined)
-    yield { code: 'BackupChecksEnd', message: 'it no longer checks whether its backups can be read' };
+    yield { code: 'BackupChecksEnd', message: 'the schedule no longer checks whether its backups can be read' };
   if (old.testDays !== undefined && settings.testDays === undefined)
-    yield { code: 'BackupChecksEnd', message: 'it no longer tests whether its backups boot' };
+    yield { code: 'BackupChecksEnd', message: 'the schedule no longer tests whether its backups boot' };
 }
 
 /**
@@ -92,11 +92,11 @@ export function scheduleNotes(state: ClusterState, before: BackupSchedule | unde
   const { keep, at } = after.settings;
   const countsEach = (keep.last ?? keep.hours) !== undefined;
   if (before !== undefined && keepsFewerBackups(before, countsEach ? { keep, at } : { keep }))
-    notes.push({ code: 'BackupsExpireSooner', message: 'it deletes its existing backups sooner' });
+    notes.push({ code: 'BackupsExpireSooner', message: 'the schedule deletes its existing backups sooner' });
   const all = [...vmsOfProject(state, projectOf(after.name))];
   const deselected = all.filter((vm) => before && selects(before, vm) && !selects(after, vm)).map(({ name }) => name);
   if (deselected.length > 0)
-    notes.push({ code: 'BackupsEnd', message: `it no longer backs up ${firstFew(deselected, VMS_NAMED)}` });
+    notes.push({ code: 'BackupsEnd', message: `the schedule no longer backs up ${firstFew(deselected, VMS_NAMED)}` });
   const vms = all.filter((vm) => selects(after, vm));
   if (vms.length === 0) {
     const rule = 'a VM is selected once it has started, and without --select it needs a volume';

@@ -112,7 +112,10 @@ t.test('a schedule names the VMs that it drops, and they get a warning for a wee
   const before = state.table('backupschedule').get('nightly');
   cluster.run({ type: 'backupScheduleSet', name: 'nightly', changes: { select: { tier: 'gold' } } });
   const after = state.table('backupschedule').get('nightly');
-  t.strictSame(after && notesOn(state, before, after)[0], { code: 'BackupsEnd', message: 'it no longer backs up db' });
+  t.strictSame(after && notesOn(state, before, after)[0], {
+    code: 'BackupsEnd',
+    message: 'the schedule no longer backs up db',
+  });
   t.strictSame([warns(0), warns(8)], [true, false]);
 });
 
