@@ -129,8 +129,8 @@ ${FILES_NOTE}`,
     description: 'give a target a new key, print it, and remove the former one',
     destructive: true,
     work: { until: 'the former key no longer opens the repository', waits: true },
-    examples: ['n3xctl backup target rotate nas > nas.key'],
-    notes: 'All backups stay readable. Save the new key in the place of the former one.',
+    examples: ['n3xctl backup target rotate nas > nas-new.key'],
+    notes: 'All backups stay readable. Keep your copy of the former key until the command has succeeded.',
     load: async () => (await import('./keys.ts')).rotateKey,
   })
     .argument('<target>', 'name of the target')
