@@ -65,7 +65,7 @@ await t.test('a host that cannot mark its directory says so, and works in the ol
 
   await rmdir(obstacle);
   await restart(N3XD);
-  await until('the next start changes the format', 60_000, async () => (await format()) === '4');
+  await until('the next start changes the format', 60_000, async () => (await format()) === '5');
   all.push(...(await create('c')));
   t.same(await names(), all);
 });
@@ -73,11 +73,11 @@ await t.test('a host that cannot mark its directory says so, and works in the ol
 await t.test('each released n3xd refuses the new format, and changes nothing', async (t) => {
   await host.kill('SIGKILL');
   const before = await contents();
-  for (const release of ['b6bebde5', 'e5356626', 'bbaf659e'] as const) {
+  for (const release of ['b6bebde5', 'e5356626', 'bbaf659e', '5c191af5'] as const) {
     const build = await ReleasedBuild.unpack(release, join(cluster.directory, release));
     const refused = await run(process.execPath, [build.n3xd, '--config', host.config]);
     t.not(refused.code, 0);
-    t.match(refused.stderr, /in format 4, .* or newer on this host/);
+    t.match(refused.stderr, /in format 5, .* or newer on this host/);
     t.same(await contents(), before);
   }
   await host.start();

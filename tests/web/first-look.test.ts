@@ -154,7 +154,7 @@ await t.test('a schedule is edited, and its buttons are in sight', { timeout }, 
   t.match(await me.dryRun(), 'Nothing would change');
   await ctl('backup schedule set nightly --verify 7d');
   await me.fill({ 'Every day at': '3:15', Keep: '3d' });
-  const { lines } = await me.submit('schedule', /with warnings.*deletes its existing backups sooner/);
+  const { lines } = await me.submit('schedule', /with warnings.*deletes its existing backups sooner/, '', /sooner/);
   t.same(lines, ['n3xctl backup schedule set nightly --at 3:15 --keep 3d --yes']);
   await me.sees('[aria-label=Schedules] tr', /03:15.*3d.*verify nas every 7d/);
   await me.look('schedules');
@@ -164,7 +164,7 @@ await t.test('a schedule is edited, and its buttons are in sight', { timeout }, 
   }
   await me.press('Edit schedule nightly');
   await me.fill({ 'Only VMs with these labels': 'tier=prod' });
-  await me.submit('schedule-select', /no longer backs up/);
+  await me.submit('schedule-select', /no longer backs up/, '', /no longer backs up/);
   await me.sees('[aria-label=Schedules] tr', 'none');
   await me.press('Edit schedule nightly');
   await me.fill({ 'Only VMs with these labels': '' });

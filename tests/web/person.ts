@@ -74,9 +74,11 @@ export async function person(
     t.same(await barriers(page), [], `${name} has no barrier`);
   };
   const dryRun = async () => (await dialog.locator('[role=status][aria-busy=false]').textContent()) ?? '';
-  /** Presses the button of the form. Returns the failure, or an empty text. */
-  const attempt = async () => {
+  const question = 'dialog[aria-label="Accept these consequences?"]';
+  /** Presses the button of the form, and accepts `harm` if there is one. Returns the failure, or an empty text. */
+  const attempt = async (harm?: RegExp) => {
     await use(dialog.locator('[type=submit]'));
+    if (harm !== undefined) await sees(question, harm).then(() => press('Accept', question));
     await page.locator('body:not(:has(dialog)), dialog [role=alert]').waitFor();
     return (await dialog.getByRole('alert').allTextContents()).join();
   };
@@ -90,7 +92,6 @@ export async function person(
     attempt,
     /** Presses the button of the form, and answers the question for consent that follows. */
     async answer(harm: RegExp, button: 'Accept' | 'Go back') {
-      const question = 'dialog[aria-label="Accept these consequences?"]';
       await use(dialog.locator('[type=submit]'));
       await sees(question, harm);
       await look('consent');
@@ -116,7 +117,7 @@ export async function person(
       await chooser.setFiles(join(directory, file));
     },
     /** Sends the form. Checks its dry run, and that its commands send the same requests. They read `input`. */
-    async submit(name: string, foreseen: RegExp, input = '') {
+    async submit(name: string, foreseen: RegExp, input = '', harm?: RegExp) {
       t.match(await dryRun(), foreseen, `the dry run of ${name}`);
       await look(name);
       const lines = await dialog.locator('.command code').allTextContents();
@@ -130,7 +131,7 @@ export async function person(
         });
         t.match(stderr, 'recorded', line);
       }
-      const failure = await attempt();
+      const failure = await attempt(harm);
       if (failure !== '') throw new Error(`${name}: ${failure}`);
       t.strictSame(ofPage.changes, ofTerminal.changes, 'the page has sent what its commands send');
       const warnings = await page.locator('.toast .warn > div').allTextContents();

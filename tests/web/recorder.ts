@@ -17,7 +17,8 @@ export interface Recorder {
 function changeOf(method: string | undefined, url: string, body: string): unknown {
   const fits = ({ path }: Route) => new RegExp(`^${path.replaceAll(/:\w+/g, '[^/]+')}(\\?|$)`).test(url);
   const route = Object.values<Route>(ROUTES).find((one) => one.method === method && fits(one));
-  if (!route?.changes || url.includes('dryRun=true')) return undefined;
+  // A request with `accept` repeats one that is recorded already.
+  if (!route?.changes || /[?&](dryRun=true|accept=)/.test(url)) return undefined;
   return { method, url, body: route.body?.safeParse(JSON.parse(body || '{}')).data ?? body };
 }
 

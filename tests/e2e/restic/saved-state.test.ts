@@ -63,7 +63,8 @@ t.test('the key of a repository opens its state and its secrets', async (t) => {
   t.equal(back && opened && unseal(back, opened).toString(), 'sesame');
 
   state.put({ ...state.cluster, id: 'ab'.repeat(16) });
-  const ofAnother = await saveState(work, { ...target, recipient: sampleRecipient(2) }, stage);
+  state.put({ ...target, recipient: sampleRecipient(2) });
+  const ofAnother = await saveState(work, target, stage);
   t.match(ofAnother.failure, /its repository was replaced/);
   await t.rejects(planRestore(taker, { from }, signal), {
     message: /several clusters.* abababab /,

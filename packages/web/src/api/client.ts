@@ -17,6 +17,8 @@ export interface Input<Id extends OperationId> {
   readonly dryRun?: true;
   /** The codes of the harms that the user accepts. */
   readonly accept?: readonly string[];
+  /** The codes of the harms that the user's choices name already. They need no question. */
+  readonly named?: readonly string[];
 }
 
 /**
@@ -59,10 +61,11 @@ export async function call<Id extends OperationId>(
   try {
     return await (await send(id, input, signal)).json();
   } catch (error) {
-    const { accept = [] } = input;
+    const { accept = [], named = [] } = input;
     const harms = unaccepted(refusedConsequences(error), accept);
     if (harms.length === 0) throw error;
-    if (!(await askConsent(harms)))
+    const unnamed = unaccepted(harms, named);
+    if (unnamed.length > 0 && !(await askConsent(unnamed)))
       throw new N3xError('N3X_REFUSED', 'nothing was changed: you did not accept the consequences');
     return await call(id, { ...input, accept: [...accept, ...codesOf(harms)] }, signal);
   }

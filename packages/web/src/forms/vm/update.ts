@@ -5,6 +5,7 @@
 
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
+import { namedHarms } from '@n3x/cli/sdk/requests/named-harms';
 import { changedSpec, keptFailover } from '@n3x/cli/sdk/requests/vm-change';
 import { currentFlagTexts } from '@n3x/cli/sdk/requests/vm-flag-texts';
 import { VM_FLAGS } from '@n3x/cli/sdk/requests/vm-flags';
@@ -115,17 +116,17 @@ export function updateStep(subject: Subject, flags: Flags, rebuild?: true): Step
   const line = onlyApplies
     ? commandLine('vm restart', [name])
     : commandLine('vm update', [name], { ...flags, rebuild, atNextStart });
-  const params = { name };
+  const request = { params: { name }, named: namedHarms(flags) };
   // Builds the new spec. A VM that has a host, or a set, keeps its failover mode.
   const newSpec = async () => {
     const requested = await checkedSpec(changedSpec(present, name, flags, NO_FILES));
     return { ...requested, ...(vm?.assignment !== null && (await keptFailover(present, requested))) };
   };
   if (vm === undefined) {
-    const input = async () => ({ params, body: { template: await newSpec(), rebuild, ifGeneration } });
+    const input = async () => ({ ...request, body: { template: await newSpec(), rebuild, ifGeneration } });
     return step(line, 'updateSet', input, ({ set }) => effectsOf(subject, { spec: set.template }));
   }
-  const input = async () => ({ params, body: { spec: await newSpec(), rebuild, when, ifGeneration } as const });
+  const input = async () => ({ ...request, body: { spec: await newSpec(), rebuild, when, ifGeneration } as const });
   return step(line, 'updateVm', input, (answer) => {
     const after = asWanted(answer.vm);
     return effectsOf(subject, { spec: after.spec, vm: after });
