@@ -80,14 +80,14 @@ function sampleKeyCommand(state: ClusterState, hostId: number, nth: number): Com
     };
   }
   if (nth === 0) return { type: 'backupTargetRemove', name };
-  if (nth === 1)
-    return {
-      type: 'backupKeysReport',
-      name,
-      secret: target.keys?.secret,
-      report: { type: hostId > 2 ? 'seen' : 'retired' },
-    };
-  return sampleKeyChange(state, target, nth === 2 ? { retiring: 1, unseen: true } : {}, hostId > 2);
+  if (nth === 1) {
+    const report = target.keys?.retiring
+      ? ({ type: hostId > 2 ? 'seen' : 'retired' } as const)
+      : ({ type: 'failed', message: 'it is read-only' } as const);
+    return { type: 'backupKeysReport', name, secret: target.keys?.secret, report };
+  }
+  if (nth === 2) return sampleKeyChange(state, target, { retiring: 1, unseen: true }, hostId > 2);
+  return { ...sampleKeyChange(state, target, {}, hostId > 2), type: 'backupKeysRenew' };
 }
 
 /** Random commands. Most of them fit the state. */
