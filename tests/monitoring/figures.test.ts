@@ -71,6 +71,14 @@ t.test('each host tells of itself, and only the leader of the cluster', async (t
   t.equal(Math.round((of('replica_age_seconds') ?? 0) / 10), 3, 'the replica is from half a minute ago');
   t.same([Math.round((of('backup_age_seconds') ?? 0) / 10), of('backup_failing')], [3, 0]);
   t.notOk('vm_backup_failing{project=default,vm=a}' in ofData, 'no schedule takes a VM without volumes');
+  t.equal(of('backup_partial'), undefined, 'it has no backup yet');
+  const good = [{ target: 'vault', id: 'a'.repeat(64), atMs: 0 }];
+  for (const host of ['n1', 'n2']) {
+    const state = cluster.host(host).loop?.state;
+    const vm = state?.vm(`db-${host}`);
+    if (vm !== undefined) state?.put({ ...vm, backups: { schedules: [], ...vm.backups, good } });
+  }
+  t.equal((await figures('n1'))['vm_backup_partial{project=default,vm=db-n1}'], 0);
 
   const names = async (name: string): Promise<Set<string>> => {
     const exporter = cluster.exporter(cluster.host(name), {
