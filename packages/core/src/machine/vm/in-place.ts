@@ -195,7 +195,7 @@ function imageProblem({ name, volumes }: Existing, { old, volume, isRollback }: 
   if (volume.image === undefined || volume.image === old.image || isRollback) return undefined;
   const { from: _, ...fresh } = volume;
   const uid = volumes?.find((one) => one.name === volume.name)?.uid;
-  const lines = whileStoppedText(name, `volume detach ${uid}`, addingCommand(name, fresh));
+  const lines = whileStoppedText(name, `volume detach ${uid}`, `${addingCommand(name, fresh)} --yes`);
   return `volume ${volume.name} of ${name} cannot change to the image ${volume.image}: for a new disk from it, run ${lines}. The old disk stays as volume ${uid}`;
 }
 
