@@ -1,4 +1,4 @@
-/** Finds where today's schema, with its markers, accepts other values in a released format than the release did. */
+/** Finds where today's schema, with its markers, accepts other values in the released format than the release did. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Marker } from '@n3x/core/model/since';
 import type { Accepted, Outline, Place, StoredOutline } from './outline.ts';
@@ -18,7 +18,7 @@ function beyond(one: Accepted, other: Accepted): string[] {
   return found;
 }
 
-/** `ofOwner` has the later markers of the object that holds the place. Only a test there can see that a field is missing. */
+/** `ofOwner` has the markers of the object that holds the place. Only a test there can see that a field is missing. */
 function* ofOldPlace(
   then: Accepted,
   now: Accepted,
@@ -50,22 +50,22 @@ function canBeOmitted(outline: Outline, place: Place | undefined): boolean {
   return place?.role === 'item' || place?.accepted.optional === true;
 }
 
-/** One line for each difference from `released`, the outline of `format`, that no marker explains. */
-export function unmarkedChanges(format: number, released: StoredOutline, today: Outline): string[] {
-  const laterAt = (path: string) => today.get(path)?.markers.filter(({ since }) => since > format) ?? [];
+/** One line for each difference from `released`, the outline of the last release, that no marker explains. */
+export function unmarkedChanges(released: StoredOutline, today: Outline): string[] {
+  const markersAt = (path: string) => today.get(path)?.markers ?? [];
   const lines: string[] = [];
   for (const [path, place] of today) {
     const { parent = '', role, accepted } = place;
     if (released[parent] === undefined) continue;
     const then = released[path];
-    const later = laterAt(path);
+    const later = markersAt(path);
     const isMarked =
       later.some(isWhole) ||
-      (role === 'member' && laterAt(parent).some(isTest)) ||
+      (role === 'member' && markersAt(parent).some(isTest)) ||
       accepted.values?.every((value) => later.some(({ only }) => typeof only === 'object' && only.includes(value))) ===
         true;
     const problems = [
-      ...(then === undefined ? ofNewPlace(place, isMarked) : ofOldPlace(then, accepted, later, laterAt(parent))),
+      ...(then === undefined ? ofNewPlace(place, isMarked) : ofOldPlace(then, accepted, later, markersAt(parent))),
     ];
     if (later.some(({ before }) => before === 'omit') && !canBeOmitted(today, place))
       problems.push('cannot be omitted');

@@ -65,8 +65,8 @@ function* echoes(state: ClusterState, twin: ClusterState): Generator<Command> {
 }
 
 t.test('logs of the latest release give its hashes', async (t) => {
-  for (const name of ['backups', 'copies-1-released', 'images', 'installs', 'live', 'sets', 'upkeep']) {
-    const file = join(import.meta.dirname, `e5356626/log/${name}.json.gz`);
+  for (const name of ['backups', 'clones', 'follows', 'live', 'moves', 'sets', 'upkeep']) {
+    const file = join(import.meta.dirname, `5c191af5/log/${name}.json.gz`);
     const recording = JSON.parse(gunzipSync(readFileSync(file)).toString()) as Recording;
     const records = recording.records.map(([key, bytes]) => [key, Buffer.from(bytes, 'base64')] as const);
     const state = ClusterState.fromRecords(recording.index, records);

@@ -49,7 +49,7 @@ const SPEC = { file: 'packages/core/src/model/vm/vm.ts', to: '    labels: labels
 /** Lines without an import: the kind's view, the three places of the field `colour`, and a field without its row. */
 const LINES = [
   { file: 'packages/agent/src/views/object-view.ts', to: '  mirror:', add: '  gadget: AS_STORED,\n' },
-  { ...SPEC, add: "    colour: since(7, 'refuse', z.string().optional()),\n" },
+  { ...SPEC, add: "    colour: since(9, 'refuse', z.string().optional()),\n" },
   {
     file: 'packages/core/src/model/vm/fields/table.ts',
     to: '  cpu:',
@@ -60,7 +60,7 @@ const LINES = [
     to: "    flag('--hypervisor",
     add: "    flag('--colour <name>', 'its colour').sets('spec', 'colour', one(verbatim)),\n",
   },
-  { ...SPEC, add: "    forgotten: since(7, 'refuse', z.string().optional()),\n" },
+  { ...SPEC, add: "    forgotten: since(9, 'refuse', z.string().optional()),\n" },
 ];
 
 const copy = await mkdtemp(join(tmpdir(), 'n3x-new-kind-'));

@@ -102,7 +102,7 @@ t.test('a host serves the page', async (t) => {
         settings: sampleSettings(),
         facts: { ...sampleFacts(), api },
       });
-      return webUiUrl(state, [...state.hosts()]);
+      return webUiUrl([...state.hosts()]);
     };
     t.same([report(1), report(2)], ['https://192.0.2.1:8443', clusterUrl]);
     const dev = lab.user('dev', { role: 'member' });

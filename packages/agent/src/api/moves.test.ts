@@ -158,9 +158,6 @@ t.test('VMs on an unreachable host wait for their grace, unless the host is said
   const spec = { ...FLAKE_SPEC, failover: 'restart', hostLossGraceSeconds: 300 };
   await call(socket, 'POST', '/v1/vms', { name: 'db', spec });
   cluster.assign('db', 2);
-  const { state } = cluster;
-  if (state?.cluster === undefined) throw new Error('no cluster');
-  state.put({ ...state.cluster, commandFormat: 6 });
   const evacuate = (hostIsOff: boolean) => call(socket, 'POST', '/v1/hosts/n2/drain', { mode: 'evacuate', hostIsOff });
   const progress = async () => (await call(socket, 'GET', '/v1/hosts/n2/drain')).at('vms.0');
   t.match((await evacuate(true)).at('error'), { code: 'N3X_REFUSED', message: /is not off/ });

@@ -3,7 +3,6 @@ import { randomBytes, randomUUID } from 'node:crypto';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import {
   encodeToken,
-  MAX_PLAIN_TOKEN_ADDRESSES,
   MAX_TOKEN_ADDRESSES,
   MAX_TOKEN_MEMBERS,
   makeToken,
@@ -29,9 +28,6 @@ const JOIN_DECISION_MS = 8_000;
  * by a few.
  */
 const HOSTS_MAX = 1_000;
-
-/** The command format from which every host that can join accepts tokens with more than three addresses. */
-const GROUPED_TOKENS_SINCE = 3;
 
 /** The command format from which a host can read the marks that a recovery leaves in the state. */
 const RECOVERY_FIELDS_SINCE = 9;
@@ -157,9 +153,8 @@ export function tokenAddresses(
     .sort((a, b) => rank(a.id, a.membership, a.reachable) - rank(b.id, b.membership, b.reachable) || a.id - b.id)
     .slice(0, MAX_TOKEN_MEMBERS)
     .map(({ id, addresses, peerId }) => ({ addresses: id === self.id ? self.addresses : addresses, peerId }));
-  const allowsManyAddresses = (state.cluster?.commandFormat ?? 0) >= GROUPED_TOKENS_SINCE;
   const addressesByRound = Array.from({ length: MAX_TOKEN_ADDRESSES }, (_, nth) =>
     members.flatMap(({ addresses, peerId }) => addresses.slice(nth, nth + 1).map((address) => ({ address, peerId }))),
   );
-  return addressesByRound.flat().slice(0, allowsManyAddresses ? MAX_TOKEN_ADDRESSES : MAX_PLAIN_TOKEN_ADDRESSES);
+  return addressesByRound.flat().slice(0, MAX_TOKEN_ADDRESSES);
 }

@@ -7,7 +7,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import { firstReaders, isAnnounced } from '@n3x/core/host/secrets/reconcile';
 import { lockedText } from '@n3x/core/host/vm/secret-blocker';
-import { inForce } from '@n3x/core/machine/in-force';
 import { SECRETS_PER_COMMAND } from '@n3x/core/machine/secret/commands';
 import { isLocked, type Reader } from '@n3x/core/machine/secret/readers';
 import { secretsOf } from '@n3x/core/machine/secret/uses';
@@ -37,7 +36,7 @@ export class Keyring {
   async announce(limits: Limits): Promise<void> {
     // Before command format 4 the log accepts no seal key, so do not wait for one. The request's own command is then
     // refused too, with the reason.
-    if (inForce(this.#host.shell.state, 4)) await this.#awaitSealKey(undefined, limits);
+    await this.#awaitSealKey(undefined, limits);
   }
 
   /** Waits until the cluster knows a new key. The old one stays until all its wraps are replaced. */

@@ -10,7 +10,6 @@ import { votersNote } from '@n3x/core/control/voters-note';
 import { standbyView } from '@n3x/core/forecast/standby';
 import { hasPartialBackup } from '@n3x/core/machine/backup/gaps';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
-import { countedUse } from '@n3x/core/machine/project/quota';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase, effectiveStatus } from '@n3x/core/machine/vm/effective';
 import { assignedMib } from '@n3x/core/machine/volume/room';
@@ -69,7 +68,7 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
     phase: status.phase,
     failover: vmFailover(vm.spec),
     hostName: host?.name ?? null,
-    liveObstacle: liveObstacle(state, vm) ?? (host?.reachable === false ? 'its host is unreachable' : ''),
+    liveObstacle: liveObstacle(vm) ?? (host?.reachable === false ? 'its host is unreachable' : ''),
     ports: portsOf(vm),
   };
 }
@@ -230,7 +229,7 @@ export function networkView(state: ClusterState, network: Network): NetworkView 
  * VM.
  */
 export function projectView(state: ClusterState, project: Project): ProjectView {
-  const { used, standing, detachedMib } = countedUse(state, project.name);
+  const { used, standing, detachedMib } = state.indexes.projectUse(project.name);
   return { ...project, used: { ...used }, standing: { ...standing }, detachedMib };
 }
 

@@ -11,10 +11,9 @@ import { hasLabels } from '../machine/backup/due.ts';
 import { type Item, type Step, stepsOf } from '../machine/collection/commands.ts';
 import { findDeclarable } from '../machine/collection/members.ts';
 import { commandsOf } from '../machine/collection/volumes.ts';
-import { type Command, REACH_SINCE } from '../machine/command.ts';
+import type { Command } from '../machine/command.ts';
 import { type Deletion, deletionsOf, rollbackSpecs, rollbackTemplates } from '../machine/deletion/deletions.ts';
 import { keepsFewerBackups } from '../machine/deletion/risks.ts';
-import { inForce } from '../machine/in-force.ts';
 import { permissionFactsHash, projectOfVolume, volumeProjects, volumesIn, volumesNamed } from '../machine/permit.ts';
 import { same } from '../machine/state/difference.ts';
 import { vmsOfProject } from '../machine/state/project-use.ts';
@@ -156,7 +155,6 @@ export function specNeeds(state: ClusterState, name: string, spec: VmSpec, befor
  * has its volumes and its other settings. Before command format 7, the whole spec counts.
  */
 function rollbackNeeds(state: ClusterState, name: string, spec: VmSpec): Need[] {
-  if (!inForce(state, 7)) return specNeeds(state, name, spec);
   const defaults = vmSpecSchema.parse({ source: { kind: 'inline' } });
   // Reset the fields that a rollback keeps to their defaults, and drop each volume's `from`, so that neither causes a
   // need.
@@ -473,6 +471,6 @@ export function permitFor(state: ClusterState, { user, key }: Principal, command
     ...(user === undefined ? {} : { user }),
     ...(key === undefined ? {} : { key }),
     ...(volumesOf.length === 0 ? {} : { volumesOf }),
-    ...(command === undefined || !inForce(state, REACH_SINCE) ? {} : { reach: permissionFactsHash(state, command) }),
+    ...(command === undefined ? {} : { reach: permissionFactsHash(state, command) }),
   };
 }

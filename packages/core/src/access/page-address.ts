@@ -1,5 +1,4 @@
 /** Chooses the URL of the web UI, and keeps guests from publishing its port. */
-import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
@@ -14,8 +13,7 @@ function isLocal(url: string): boolean {
  * them may become leader. Otherwise it is the first server's URL. Returns undefined if no server listens, or before
  * command format 6, when a host may be too old to serve the web UI.
  */
-export function webUiUrl(state: ClusterState, servers: readonly Host[]): string | undefined {
-  if (!inForce(state, 6)) return undefined;
+export function webUiUrl(servers: readonly Host[]): string | undefined {
   const [shared, ...others] = new Set(servers.map(({ facts }) => facts?.api?.clusterUrl));
   if (shared !== undefined && others.length === 0) return shared;
   const urls = servers.flatMap(({ facts }) => facts?.api?.urls ?? []);

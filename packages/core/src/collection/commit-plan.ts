@@ -10,7 +10,6 @@ import { effectsOf } from '../machine/collection/effects.ts';
 import { declarables, findDeclarable, membersOf, referenceText } from '../machine/collection/members.ts';
 import { blockedSpec, selects } from '../machine/follow/behind.ts';
 import { hasDrift, isGuest as isGuestObject, rolledBackBuild } from '../machine/follow/guests.ts';
-import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { withKeptFields } from '../machine/vm/rollback.ts';
@@ -27,7 +26,6 @@ import {
   type FollowStep,
   ITEM_HARMS_MAX,
   isAmong,
-  UNATTENDED_SINCE,
 } from '../model/follow/follow.ts';
 import { hostLabels, NIXOS } from '../model/host/host.ts';
 import { CLASS_LABEL } from '../model/netboot/boot-image.ts';
@@ -126,7 +124,7 @@ export function guestsBefore(state: ClusterState, follow: Follow): Declaration[]
     // Only VMs and sets have a uid.
     if (!('uid' in one)) return [];
     const present = presentDeclaration(one);
-    const rolledBackFrom = inForce(state, UNATTENDED_SINCE) ? blockedSpec(follow, one) : undefined;
+    const rolledBackFrom = blockedSpec(follow, one);
     if (rolledBackFrom !== undefined && present.kind === 'vm') return { ...present, spec: rolledBackFrom };
     return rolledBackFrom !== undefined && present.kind === 'vmset'
       ? { ...present, template: rolledBackFrom }
@@ -139,7 +137,7 @@ export function guestsBefore(state: ClusterState, follow: Follow): Declaration[]
  * with the guest's current build instead. Otherwise returns undefined.
  */
 function keepingRollback(state: ClusterState, follow: Follow, declared: Declaration): Declaration | undefined {
-  const guest = inForce(state, UNATTENDED_SINCE) ? findDeclarable(state, declared) : undefined;
+  const guest = findDeclarable(state, declared);
   const rolledBackFrom = guest !== undefined && 'uid' in guest ? blockedSpec(follow, guest) : undefined;
   if (rolledBackFrom === undefined || !isGuestObject(guest)) return undefined;
   // After a failure, any changed setting counts, because it may be the fix, such as a longer ready timeout.
@@ -162,7 +160,7 @@ function itemOf(
   const { kind, name, action } = planned;
   const fields = planned.fields.slice(0, 4).map(({ path }) => path.slice(0, 128));
   const text = JSON.stringify(declared);
-  const getsEmptyVolume = inForce(state, UNATTENDED_SINCE) && planned.noteCodes?.includes('VolumeStartsEmpty') === true;
+  const getsEmptyVolume = planned.noteCodes?.includes('VolumeStartsEmpty') === true;
   const harms = codesOf(harmsIn(planned))
     .filter((code) => code !== 'VolumeStartsEmpty')
     .slice(0, ITEM_HARMS_MAX);
@@ -355,7 +353,6 @@ export function* planCommit(
     steps.push(...(yield* planDeleteSteps(state, one, named, context, found)));
   const plan = { hosts, collections, steps };
   const spareLength = checkSizeLimits(state, plan);
-  if (!inForce(state, UNATTENDED_SINCE)) return plan;
   const builds = buildsWithin(found.builds, spareLength);
   const objects = content.collections.flatMap((one) => one.objects);
   const notes = limitedNotes([...renameNotes(state, follow, steps, objects), ...found.notes]);

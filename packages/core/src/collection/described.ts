@@ -9,7 +9,6 @@ import { firstFew } from '../base/first-few.ts';
 import type { VolumeChange } from '../machine/collection/commands.ts';
 import { type Declarable, declarationOf } from '../machine/collection/members.ts';
 import { volumeCalled } from '../machine/collection/volumes.ts';
-import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { notStoppedRefusal } from '../machine/volume/quiet.ts';
@@ -73,7 +72,7 @@ function withRunningFailover(state: ClusterState, vm: Vm, declared: VmSpec): VmS
   const isOffByVolumes = !isFenced(declared) && isFenced(withVolumeSpecs(declared, []));
   // With replicas or mirrors a failover could really happen, so a file that turns it off must count as a change.
   const hasCopies = vm.spec.maxLossSeconds !== undefined || vmVolumes(vm).some(({ mirror }) => mirror !== undefined);
-  if (!isOffByVolumes || !isFenced(vm.spec) || hasCopies || !inForce(state, 8)) return declared;
+  if (!isOffByVolumes || !isFenced(vm.spec) || hasCopies) return declared;
   const mayRun = vm.assignment !== null && notStoppedRefusal(state, vm, '') !== undefined;
   return mayRun ? { ...declared, failover: 'restart' } : declared;
 }
@@ -91,8 +90,7 @@ export function specToStore(state: ClusterState, vm: Vm, declared: VmSpec): VmSp
     // change.
     const { pool: asked, from = stored.from, ...rest } = volume;
     const pool = (asked ?? DEFAULT_POOL) === (current.pool ?? DEFAULT_POOL) ? stored.pool : asked;
-    const keepsStoredSize =
-      volume.sizeMib === current.sizeMib || (volume.sizeMib > current.sizeMib && inForce(state, 6));
+    const keepsStoredSize = volume.sizeMib === current.sizeMib || volume.sizeMib > current.sizeMib;
     return {
       ...rest,
       sizeMib: keepsStoredSize ? stored.sizeMib : volume.sizeMib,
@@ -115,7 +113,7 @@ export function volumeChanges(state: ClusterState, declared: DeclaredVm): Volume
     const isLarger = stored !== undefined && existing !== undefined && sizeMib > existing.sizeMib;
     // A volume that was attached with `from`, or restored from an older snapshot, may be smaller than its entry in the
     // spec. An unchanged file must not grow it.
-    const grows = isLarger && sizeMib !== stored.sizeMib && inForce(state, 6);
+    const grows = isLarger && sizeMib !== stored.sizeMib;
     const wanted = settings.get(name);
     const differs = wanted !== undefined && !same(wanted, existing?.protection ?? {});
     if (!grows && !differs) return [];

@@ -4,7 +4,6 @@ import { type Declaration, declarationSchema } from '../api/collection-routes.ts
 import { runToEnd } from '../base/steps.ts';
 import { effectsOf } from '../machine/collection/effects.ts';
 import { type Command, commandSchema } from '../machine/command.ts';
-import { newerFields } from '../machine/fields-since.ts';
 import { DataCluster } from '../machine/snapshot/test-cluster.ts';
 import type { Follow } from '../model/follow/follow.ts';
 import { type VmSpecInput, vmVolumes } from '../model/vm/vm.ts';
@@ -55,7 +54,6 @@ t.test('one entry creates the volumes, and restarts a NixOS guest with them', as
       command.items.map((item) => effectsOf(lab.state, item)),
       [{ interrupts: true, deletes: false }],
     );
-    t.match(newerFields(7, command), [{ since: 8, before: /^refuse$/ }]);
     apply(file(DATA, ...added));
     t.same([names(), lab.uid()], [['data', ...added.map(({ name }) => name)], uid]);
     t.match(lab.db.revision, { state: /^pending$/, live: undefined });

@@ -1,7 +1,6 @@
 /** Plans the steps that change the spec of an existing VM. They create its new volumes, and never remove a volume. */
 
 import type { Step } from '../machine/collection/commands.ts';
-import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { needsBuild } from '../machine/vm/spec-changes.ts';
@@ -54,7 +53,7 @@ export function specSteps(state: ClusterState, vm: Vm, spec: VmSpec, atNextStart
   const { source } = spec;
   // If these steps cannot create the new volumes, use a plain update. The state machine then refuses it, and names the
   // command that adds a volume by hand.
-  const canCreateVolumes = inForce(state, 8) && source.kind === 'inline' && vm.spec.source.kind === 'inline';
+  const canCreateVolumes = source.kind === 'inline' && vm.spec.source.kind === 'inline';
   if (!canCreateVolumes || added.length === 0 || added.some(({ from }) => from !== undefined))
     return orderRefusal(present, wanted) ?? (same(wantedSpec(vm), spec) ? [] : [update(spec)]);
   const staying = wanted.filter((one) => !added.includes(one));

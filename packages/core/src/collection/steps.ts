@@ -14,7 +14,6 @@ import { membersOf } from '../machine/set/set.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
-import { isOriginalKind } from '../model/collection/collection.ts';
 import { shownSource } from '../model/image/image.ts';
 import { FAMILIES } from '../model/network/ip.ts';
 import {
@@ -180,10 +179,7 @@ function scheduleSteps(state: ClusterState, { kind, name, ...declared }: Declare
   // Before command format 9, `false` is the default, and is not stored.
   const defaultQuiesce = inForce(state, 9) ? null : false;
   const settings = quiesce === defaultQuiesce ? others : declared;
-  // Before command format 7, the target cannot change. Send an add then, which the state machine refuses with an
-  // explanation.
-  if (before === undefined || (before.target !== target && !inForce(state, 7)))
-    return [{ type: 'backupScheduleAdd', name, settings }];
+  if (before === undefined) return [{ type: 'backupScheduleAdd', name, settings }];
   // Null turns off an option that the schedule has and the file omits.
   const changes = {
     ...rest,
@@ -208,11 +204,6 @@ function imageSteps(state: ClusterState, declared: Declared<'image'>): Step[] | 
 
 /** Returns the steps that make an object match its declaration. They may turn out to change nothing. */
 export function stepsTowards(state: ClusterState, declared: Declaration, uid: () => string): Step[] | string {
-  // Command format 5 has only the original kinds (networks, projects, VMs and sets), and no settings of a VM outside
-  // its spec.
-  const needsFormat6 =
-    !isOriginalKind(declared.kind) || (declared.kind === 'vm' && (declared.protected || declared.volumes));
-  if (needsFormat6 && !inForce(state, 6)) return 'some hosts are too old for this declaration: upgrade all hosts first';
   switch (declared.kind) {
     case 'device':
       return [{ type: 'devicePut', name: declared.name, mappings: declared.mappings, projects: declared.projects }];

@@ -9,7 +9,7 @@ import { needlessSnapshots } from '../machine/backup/bases.ts';
 import type { BackupCommand } from '../machine/backup/commands.ts';
 import { ABANDONED_MS, abandonedJobs, GONE_MS, isNewlyOverdue } from '../machine/backup/due.ts';
 import { dueRenewal } from '../machine/backup/lost-snapshot.ts';
-import { awaitsCopy, displacedChecks, dueMaintenance } from '../machine/backup/maintenance-due.ts';
+import { awaitsCopy, dueMaintenance } from '../machine/backup/maintenance-due.ts';
 import { hasPrune } from '../machine/backup/prunes.ts';
 import { activeJobs } from '../machine/backup/queue.ts';
 import { staleUnfinished } from '../machine/backup/unfinished.ts';
@@ -48,7 +48,7 @@ function planSweep(state: ClusterState, nowMs: number, { selfId, wallMs, peers }
   const lost = hostsSilentFor(ABANDONED_MS);
   const gone = hostsSilentFor(GONE_MS);
   const silent = { ...(lost.length > 0 && { lost }), ...(gone.length > 0 && { gone }) };
-  const ending = [...abandonedJobs(state, wallMs, silent), ...displacedChecks(state)];
+  const ending = abandonedJobs(state, silent);
   const isDue = ending.length + needlessSnapshots(state, wallMs).length + staleUnfinished(state, wallMs).length > 0;
   return isDue ? [commandDecision('backupSweep', { type: 'backupSweep', ...silent })] : [];
 }
@@ -63,7 +63,7 @@ function planOverdue(state: ClusterState, wallMs: number): Decision[] {
   const decisions: Decision[] = [];
   for (const schedule of state.table('backupschedule').all()) {
     for (const vm of vmsOfProject(state, projectOf(schedule.name))) {
-      if (!isNewlyOverdue(state, schedule, vm, wallMs)) continue;
+      if (!isNewlyOverdue(schedule, vm, wallMs)) continue;
       const command = { type: 'backupOverdue', name: vm.name, schedule: schedule.name } as const;
       if (decisions.push(commandDecision(`backupOverdue/${vm.name}/${schedule.name}`, command)) >= OVERDUE_MAX)
         return decisions;

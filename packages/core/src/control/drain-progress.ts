@@ -77,7 +77,7 @@ function describeWaiting(state: ClusterState, host: Host, vm: Vm, wallMs: number
     // A parked VM has no assignment, but has data on this host.
     if (isParked(state, vm))
       return { name, state: 'waiting', to: null, text: `has its data on ${host.name}, which is unreachable` };
-    const grace = isFenced(vm.spec) ? graceSecondsOf(state, vm, host) : 0;
+    const grace = isFenced(vm.spec) ? graceSecondsOf(vm, host) : 0;
     if (grace > 0) {
       const text = `may still run on ${host.name}, which is unreachable: it waits for its grace period of ${grace} s, unless you evacuate with --host-is-off`;
       return { name, state: 'waiting', to: null, text, inGrace: true };

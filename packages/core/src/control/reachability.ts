@@ -1,6 +1,5 @@
 /** Tracks which hosts are reachable: the leader hears them, and they keep up with the log. For display and placement only; safety never depends on it. */
 
-import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
 import type { HostTrouble } from '../model/host/host-trouble.ts';
@@ -52,7 +51,7 @@ export function planReachability(
     const verdict = reachabilityOf(host, view, nowMs, options);
     const reachable = verdict === true;
     // `trouble` says why a host that is heard still counts as unreachable.
-    const trouble = typeof verdict === 'string' && inForce(state, 6) ? verdict : undefined;
+    const trouble = typeof verdict === 'string' ? verdict : undefined;
     const inOutage = (verdict === false && view.isInOutage?.(host.id) && !wasGivenUp(state, host)) || undefined;
     const isRecorded = reachable === host.reachable && trouble === host.trouble && inOutage === host.inOutage;
     if (verdict === undefined || isRecorded) continue;

@@ -6,7 +6,6 @@
 
 import type { Command } from '../machine/command.ts';
 import { agentsOf, isExpectedBack } from '../machine/host/agents.ts';
-import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { isOutage, outageWaitSeconds } from '../model/cluster/outage.ts';
 import { leaseTimingOf } from '../model/host/lease-timing.ts';
@@ -111,7 +110,7 @@ export class RelayedAgents {
    */
   look(state: ClusterState, nowMs: number): void {
     this.#leadingSinceMs ??= nowMs;
-    this.#agents = state.hostCount > this.#directHosts && inForce(state, 6) ? agentsOf(state) : [];
+    this.#agents = state.hostCount > this.#directHosts ? agentsOf(state) : [];
     const heardAfterMs = nowMs - Math.min(SILENT_MS, leaseTimingOf(state.cluster?.settings).ttlMs / 2);
     const waitMs = outageWaitMs(state);
     let expected = 0;

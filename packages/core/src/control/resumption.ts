@@ -1,5 +1,4 @@
 /** Records in the log that the whole cluster was down. VMs then wait longer for hosts that come back late. */
-import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { replicaWaitSeconds } from '../model/cluster/replica-wait.ts';
 import type { Decision } from './decision.ts';
@@ -9,7 +8,7 @@ const OUTAGE_MS = 10_000;
 
 /** Whether any VM would wait longer for its host after an outage before it fails over to a replica. */
 function anyVmWaitsAfterOutage(state: ClusterState): boolean {
-  if (!inForce(state, 8) || replicaWaitSeconds(state.cluster?.settings) === 0) return false;
+  if (replicaWaitSeconds(state.cluster?.settings) === 0) return false;
   return [...state.indexes.withVolumes].some((name) => state.vm(name)?.spec.maxLossSeconds !== undefined);
 }
 

@@ -7,7 +7,6 @@
  */
 
 import { rotatedBySeed } from '../base/in-turn.ts';
-import { inForce } from '../machine/in-force.ts';
 import type { RolloutControl } from '../machine/rollout/commands.ts';
 import { busyServer, isServer, reachableServers, serverPauseMs } from '../machine/rollout/fleet.ts';
 import { followBlocker, followOf } from '../machine/rollout/followed.ts';
@@ -205,7 +204,7 @@ function nextControls(situation: Situation): RolloutControl[] {
   const soaking = new Set(parts.filter(countsAsSoaking).map(({ one }) => one.hostId));
   const next = nextTurn(state, rollout, view.selfId, { lost, soaking, serverPauseMs: situation.pauseMs });
   if (!('why' in next)) return [{ type: 'begin', ...next, lost: lostExcept(next.hostId) }];
-  const step = inForce(state, 6) ? nextForBlocked(situation, next.held ?? []) : undefined;
+  const step = nextForBlocked(situation, next.held ?? []);
   return step === undefined ? [] : [step];
 }
 

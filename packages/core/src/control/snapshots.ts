@@ -8,7 +8,6 @@
  */
 
 import type { Command } from '../machine/command.ts';
-import { inForce } from '../machine/in-force.ts';
 import { moveSnapshotStep } from '../machine/snapshot/before-move.ts';
 import { automaticFailover } from '../machine/snapshot/failover.ts';
 import { type OwnedVolume, snapshotsOf, sourcesOf } from '../machine/snapshot/find.ts';
@@ -175,7 +174,6 @@ export class SnapshotControl {
 
   /** The next decisions. `nowMs` is monotonic. */
   plan(state: ClusterState, nowMs: number, { wallMs, roomFor }: Pick<LeaderView, 'wallMs' | 'roomFor'>): Decision[] {
-    if (!inForce(state, 5)) return [];
     if (this.#checks.length === 0 && nowMs - this.#passStartMs >= PASS_MS) {
       this.#passStartMs = nowMs;
       this.#checks = checksOf(state);

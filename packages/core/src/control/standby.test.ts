@@ -78,7 +78,7 @@ class Lab extends SampleCluster {
 }
 
 t.test('only VMs that may fail over get hosts, and only hosts that could run them', async (t) => {
-  const lab = new Lab(5, { n2: { system: 'aarch64-linux' }, n3: { commandFormats: [2, 5] } });
+  const lab = new Lab(5, { n2: { system: 'aarch64-linux' }, n3: { system: 'aarch64-linux' } });
   lab.run('web');
   lab.run('stays', { failover: 'stay' });
   lab.run('pinned', { failover: 'restart', placement: { host: 'n1' } });
@@ -165,14 +165,6 @@ t.test('a failover goes to a ready host that fits, although others are emptier',
     const [other] = schedule(lab.state, 2);
     t.ok(other?.type === 'vmAssign' && other.hostId !== ready, 'a full host is no choice');
   }
-});
-
-t.test('nothing is chosen while a host of the cluster has an earlier build', async (t) => {
-  const lab = new Lab(3);
-  lab.run('web');
-  if (lab.state.cluster !== undefined) lab.state.put({ ...lab.state.cluster, commandFormat: 5 });
-  t.equal(lab.settle(), 0);
-  t.match(standbyView(lab.state, lab.vm('web'))?.warning, /once all of them run this version/);
 });
 
 t.test('a host cancels a copy as soon as it learns that the VM needs another runner', async (t) => {

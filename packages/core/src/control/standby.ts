@@ -2,10 +2,8 @@
  * The leader's controller of standby hosts. It passes over all VMs in small steps, and only after a VM or a host has
  * changed. Its work per second is bounded, however many VMs, hosts and writes there are.
  */
-import { inForce } from '../machine/in-force.ts';
 import { STANDBY_BATCH, type StandbyChoice } from '../machine/standby/commands.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { STANDBY_SINCE } from '../model/standby/standby.ts';
 import { chooseStandbyHosts } from '../scheduler/standby-hosts.ts';
 import type { Decision, LeaderView } from './decision.ts';
 
@@ -31,7 +29,7 @@ export class StandbyControl {
 
   /** The next decisions. `nowMs` is monotonic. */
   plan(state: ClusterState, nowMs: number, { inFlight }: Pick<LeaderView, 'inFlight'>): Decision[] {
-    if (nowMs - this.#lastStepMs < STEP_MS || inFlight.has(KEY) || !inForce(state, STANDBY_SINCE)) return [];
+    if (nowMs - this.#lastStepMs < STEP_MS || inFlight.has(KEY)) return [];
     this.#lastStepMs = nowMs;
     if (this.#nextVmName === undefined) {
       const versions = `${state.table('vm').version} ${state.hostsVersion}`;

@@ -1,7 +1,6 @@
 import t from 'tap';
 import { applyConfState } from '../machine/apply.ts';
 import type { Command } from '../machine/command.ts';
-import { newerFields } from '../machine/fields-since.ts';
 import { checkInvariants } from '../machine/invariants.ts';
 import type { RolloutControl, RolloutReport } from '../machine/rollout/commands.ts';
 import { nextTurn } from '../machine/rollout/turns.ts';
@@ -280,7 +279,6 @@ t.test('the only vote moves before its host begins', async (t) => {
   change([2], [1]);
   lab.lead();
   t.equal(lab.part(1).step, 'switching');
-  t.equal(newerFields(5, lab.control({ type: 'yield', hostId: 1 })).length, 1, 'older builds do not know the step');
   const withAgent = new Lab([], [{}, { role: 'agent' }]);
   withAgent.roll({}, ['n1']);
   t.match(withAgent.why, /agents cannot take its vote/);

@@ -113,7 +113,7 @@ export class Play {
     if (restarting) sandbox.apply({ type: 'hostRestartOver', hostId, index: restarting.index, cause: 'overdue' });
     const fenced = [...sandbox.state.vmsOnHost(hostId)].filter(({ spec }) => isFenced(spec));
     // Fail VMs over in the order of their grace periods. Later VMs get only the capacity that earlier ones have left.
-    const graceOf = (vm: Vm) => graceSecondsOf(sandbox.state, vm, this.#host);
+    const graceOf = (vm: Vm) => graceSecondsOf(vm, this.#host);
     for (const grace of [...new Set(fenced.map(graceOf))].sort((a, b) => a - b)) {
       const lost = fenced.filter((vm) => graceOf(vm) === grace);
       for (const { name, uid, assignment } of lost) {

@@ -1,12 +1,11 @@
 /** Describes the standby hosts of a VM, and whether the VM could start on another host without a build. */
 import type { StandbyView } from '../api/standby-view.ts';
-import { inForce } from '../machine/in-force.ts';
 import { isReadyOn, needsStandby, readyHosts } from '../machine/standby/readiness.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { isConfined } from '../machine/user/guarded.ts';
 import { isVouched } from '../machine/vm/vouching.ts';
 import type { Host } from '../model/host/host.ts';
-import { problemWith, STANDBY_SINCE } from '../model/standby/standby.ts';
+import { problemWith } from '../model/standby/standby.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { wantedBuild } from '../model/vm/wanted-build.ts';
 
@@ -15,8 +14,7 @@ function mayCopy(state: ClusterState, vm: Vm, { id }: Host): boolean {
   return isVouched(state, id, wantedBuild(vm) ?? {});
 }
 
-function whyNoneReady(state: ClusterState, vm: Vm, others: StandbyView['others']): string {
-  if (!inForce(state, STANDBY_SINCE)) return 'hosts get runners in advance once all of them run this version of n3x';
+function whyNoneReady(vm: Vm, others: StandbyView['others']): string {
   if (wantedBuild(vm) === undefined) {
     const isAdopted = vm.adoptedAt === vm.assignment?.epoch && vm.revision === undefined;
     return isAdopted ? `n3x has never built it: run \`n3xctl vm update ${vm.name} --rebuild\`` : 'it is not built yet';
@@ -47,7 +45,7 @@ export function standbyView(state: ClusterState, vm: Vm): StandbyView | undefine
   return {
     ready: ready.map(({ name }) => name),
     others,
-    warning: ready.length > 0 ? null : whyNoneReady(state, vm, others),
+    warning: ready.length > 0 ? null : whyNoneReady(vm, others),
   };
 }
 

@@ -12,7 +12,6 @@
 
 import { assert } from '../base/assert.ts';
 import type { Command } from '../machine/command.ts';
-import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { awaitsBoot } from '../machine/vm/failover.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
@@ -20,8 +19,7 @@ import type { Host } from '../model/host/host.ts';
 import { resetWaitMs } from '../model/host/kernel-watchdog.ts';
 import { holderLimitMs, leaderLimitMs, leaseTimingOf, renewEveryMs } from '../model/host/lease-timing.ts';
 import { assignedAt } from '../model/vm/frozen.ts';
-import { isFenced, type Vm } from '../model/vm/vm.ts';
-import { hasUnlistedData } from '../model/volume/vm-data.ts';
+import { isFenced } from '../model/vm/vm.ts';
 import type { LogIndex, NodeId, Term } from '../raft/types.ts';
 import type { LeaseGrantMessage, LeaseRenewMessage } from '../wire/peer-message.ts';
 
@@ -227,8 +225,9 @@ export class LeaseKeeper {
         const { name, uid, assignment, spec } = vm;
         if (assignment === null || !isFenced(spec) || decisions.length >= FAILOVERS_PER_PASS) continue;
         if (reachable && recentAssignments.has(assignedAt(vm))) continue;
-        if (staysWithData(state, vm, host)) continue;
-        const graceSeconds = graceSecondsOf(state, vm, host);
+        // A host that was shut down cleanly keeps the VMs whose newest data it has.
+        if (awaitsBoot(vm, host)) continue;
+        const graceSeconds = graceSecondsOf(vm, host);
         if (this.#nowMs < fencedMs + graceSeconds * 1000) continue;
         assert(this.#isLeader, 'only a leader takes VMs from a host');
         const command = {
@@ -296,14 +295,6 @@ export class LeaseKeeper {
     }
     return decisions;
   }
-}
-
-/** Whether a host keeps a VM although its lease has ended, because the VM's data is there. */
-function staysWithData(state: ClusterState, vm: Vm, host: Host): boolean {
-  // A host that was shut down cleanly keeps the VMs whose newest data it has.
-  if (awaitsBoot(vm, host)) return true;
-  // The older formats would forget where the data of modules is, and start the VM without it.
-  return !inForce(state, 8) && hasUnlistedData(vm) && !vm.deleting && host.membership !== 'leaving';
 }
 
 /** Whether VMs are being taken off a host. */

@@ -17,7 +17,6 @@
 
 import { NONE } from '../base/none.ts';
 import type { Command } from '../machine/command.ts';
-import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
 import { holderLimitMs, leaseTimingOf, renewEveryMs } from '../model/host/lease-timing.ts';
@@ -202,7 +201,7 @@ export class Leases {
     if (runsAlone) this.#grantSelf(state);
     const request = leader === NONE || runsAlone || this.#shouldLetExpire(state) ? undefined : this.#renew();
     if (request !== undefined && leader === this.#hostId) this.#keeper.renewal(leader, request);
-    else if (request !== undefined) this.#parts.send(leader, this.#withHealthFlags(request, state));
+    else if (request !== undefined) this.#parts.send(leader, this.#withHealthFlags(request));
     if (leadership.isLeader && this.#keeper.wantsProof(leadership.node.term)) proveLeadership();
     const { voters } = leadership.applied.confState;
     this.#readState(state, voters);
@@ -273,9 +272,9 @@ export class Leases {
    * Flags a renewal if this host is overloaded or its disk is slow. An overloaded host cannot judge its disk, because
    * it also sees the end of a write late.
    */
-  #withHealthFlags(request: LeaseRenewMessage, state: ClusterState): LeaseRenewMessage {
-    if (this.#parts.isOverloaded() && inForce(state, 7)) return { ...request, isOverloaded: true };
-    return this.#parts.leadership.isDiskSlow && inForce(state, 6) ? { ...request, isDiskSlow: true } : request;
+  #withHealthFlags(request: LeaseRenewMessage): LeaseRenewMessage {
+    if (this.#parts.isOverloaded()) return { ...request, isOverloaded: true };
+    return this.#parts.leadership.isDiskSlow ? { ...request, isDiskSlow: true } : request;
   }
 
   /**

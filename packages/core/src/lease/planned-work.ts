@@ -5,7 +5,6 @@
  *
  * `inForce(state, 6)` says that the cluster has reached version 6 of the log's rules (its command format).
  */
-import { inForce } from '../machine/in-force.ts';
 import { hostOf } from '../machine/rollout/guard.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
@@ -25,7 +24,6 @@ function isStopping({ restarting, shutdownIndex, reachable }: Host): boolean {
 
 /** Whether the cluster loses its quorum once the voters that have announced a stop, and the voter `alsoStopping`, are gone. */
 export function losesQuorum(state: ClusterState, voters: readonly NodeId[], alsoStopping?: NodeId): boolean {
-  if (!inForce(state, 6)) return false;
   let stopping = 0;
   let staying = 0;
   for (const id of voters) {
@@ -74,7 +72,6 @@ export function longLeaseCause(
   hostId: NodeId,
   voters: readonly NodeId[],
 ): RestartCause | undefined {
-  if (!inForce(state, 6)) return undefined;
   const self = state.host(hostId);
   // This daemon keeps running, so an announcement of its own stop is left over from before its restart, and is about to
   // end.
@@ -85,7 +82,7 @@ export function longLeaseCause(
 
 /** Whether the host has its turn for a live switch, and the cluster grants a longer lease for that. */
 function switchesLive(state: ClusterState, hostId: NodeId): boolean {
-  if (!inForce(state, 6) || restartLeaseSeconds(state.cluster?.settings) === 0) return false;
+  if (restartLeaseSeconds(state.cluster?.settings) === 0) return false;
   for (const rollout of state.table('rollout').all()) {
     const rolloutHost = rollout.finishedAtMs === undefined ? hostOf(state, rollout, hostId) : undefined;
     if (rolloutHost?.way === 'live' && (rolloutHost.step === 'switching' || rolloutHost.step === 'keeping'))

@@ -9,7 +9,6 @@
 
 import { assert } from '../base/assert.ts';
 import type { Command } from '../machine/command.ts';
-import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
 import { restartLimits } from '../model/host/restart-lease.ts';
@@ -164,7 +163,7 @@ export class RestartLease {
       else if (!lease.isWaitingToArm(deadlineMs)) this.#state = 'failed';
       return;
     }
-    const isShutdown = cause === 'shutdown' && inForce(state, 6);
+    const isShutdown = cause === 'shutdown';
     const allowsRestartLease = cause === undefined && restartLimits(state.cluster?.settings) !== undefined;
     const isUseful = (isNeeded && lease.untilMs > nowMs) || (current && this.#othersNeedTime(situation));
     const isPromised = state.host(this.#hostId)?.restarting?.bootId === id;

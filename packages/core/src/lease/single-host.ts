@@ -5,7 +5,6 @@
  * When a second host joins, the first one is still the leader, and follows two rules until its watchdog has a deadline
  * again: no other host gets a vote, and no VM is taken from the first host.
  */
-import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { NO_DEADLINE_MS } from '../ports/fence.ts';
 
@@ -14,7 +13,7 @@ import { NO_DEADLINE_MS } from '../ports/fence.ts';
  * the two rules.
  */
 export function isSingleHost(state: ClusterState): boolean {
-  return state.hostCount === 1 && inForce(state, 8);
+  return state.hostCount === 1;
 }
 
 /**

@@ -10,10 +10,8 @@
 import { compareStates } from '../control/state-comparison.ts';
 import type { Command } from '../machine/command.ts';
 import { isOutvoted } from '../machine/host/divergence.ts';
-import { inForce } from '../machine/in-force.ts';
 import { GradualHash, SLICES } from '../machine/state/gradual-hash.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { COMPARED_SINCE } from '../model/cluster/divergence.ts';
 import { leaseTimingOf, renewEveryMs } from '../model/host/lease-timing.ts';
 import type { LogIndex, NodeId } from '../raft/types.ts';
 import type { PeerMessage, StateHash } from '../wire/peer-message.ts';
@@ -69,17 +67,14 @@ export class Comparisons {
   }
 
   /** Adds the index to compare, or this host's hash, to an outgoing message. */
-  attach(to: NodeId, message: PeerMessage): PeerMessage {
+  attach(message: PeerMessage): PeerMessage {
     if (message.type === 'leaseRenew')
       return this.#ownHash === undefined ? message : { ...message, stateHash: this.#ownHash };
     if (this.#nowMs >= this.#repeatUntilMs) return message;
     if (message.type !== 'raft' && message.type !== 'feed' && message.type !== 'confirm') return message;
     // Only the leader adds the index to Raft messages.
     if (message.type === 'raft' && this.#roundEndsMs === undefined) return message;
-    // A host that was away during an upgrade may still run a build that cannot decode `compareAt`. So check the newest
-    // command format that it reads.
-    const format = this.#parts.state().host(to)?.facts?.commandFormats[1] ?? 0;
-    return format < COMPARED_SINCE ? message : { ...message, compareAt: this.#index };
+    return { ...message, compareAt: this.#index };
   }
 
   /** The leader or a relay has named an index. */
@@ -145,7 +140,6 @@ export class Comparisons {
     // Before its first commit, a leader may know a lower commit index than a follower.
     if (this.#nowMs < this.#roundEndsMs || applied.term !== node.term) return;
     const state = this.#parts.state();
-    if (!inForce(state, COMPARED_SINCE)) return;
     if (this.#index > 0) this.#conclude(state);
     this.#roundEndsMs = this.#nowMs + ROUND_MS;
     this.#setCompareIndex(node.committed);

@@ -133,7 +133,7 @@ export class HostLoop {
       handOver: () => this.handle({ type: 'handOver' }),
     });
     const transport: Ports['transport'] = {
-      send: (to, message) => ports.transport.send(to, this.#comparisons.attach(to, message)),
+      send: (to, message) => ports.transport.send(to, this.#comparisons.attach(message)),
       setPeers: (peers, dialling) => ports.transport.setPeers(peers, dialling),
     };
     this.#consensus = new Consensus(options, { ...ports, transport }, stored, {

@@ -9,7 +9,7 @@ const NEXT = COMMAND_FORMATS[1] + 1;
 
 /** Three voters whose builds read the next format, and say so only once they are told to. */
 function upgrading(): TestWorld {
-  const world = new TestWorld({ commandFormats: [2, NEXT] });
+  const world = new TestWorld({ commandFormats: [NOW, NEXT] });
   world.run(2_000);
   world.join(2);
   world.join(3);
@@ -17,7 +17,7 @@ function upgrading(): TestWorld {
 }
 
 function report(world: TestWorld, host: TestHost): void {
-  const facts = { ...FACTS, commandFormats: [2, NEXT] as [number, number] };
+  const facts = { ...FACTS, commandFormats: [NOW, NEXT] as [number, number] };
   const addresses = [`/ip4/127.0.0.1/tcp/${host.id}`];
   host.loop.handle({ type: 'hostInfo', addresses, settings: SETTINGS, facts });
   world.run(2_000);
@@ -56,7 +56,7 @@ t.test('a proposal of a format that is not in force does not reach the log', asy
 
 t.test('an old agent that was away does not hold the others up and stops before it reads on', async (t) => {
   const world = upgrading();
-  world.join(4, { role: 'agent', commandFormats: [2, NOW] });
+  world.join(4, { role: 'agent', commandFormats: [...COMMAND_FORMATS] });
   const agent = world.host(4);
   agent.connected = false;
   world.run(6_000);
@@ -70,13 +70,12 @@ t.test('an old agent that was away does not hold the others up and stops before 
 t.test(
   'a command that some host cannot read is refused before it reaches the log, and its decisions wait',
   async (t) => {
-    // As a build that still reads format 1 would be, beside one that reads nothing newer.
-    const world = new TestWorld({ commandFormats: [1, 2] }, { ...FACTS, commandFormats: [1, 1] });
+    const world = new TestWorld({}, { ...FACTS, commandFormats: [2, 8] });
     world.run(2_000);
     const { leader } = world;
-    t.equal(leader.loop.state.cluster?.commandFormat, 1);
+    t.equal(leader.loop.state.cluster?.commandFormat, 8);
     const before = leader.loop.status.commitIndex;
-    const id = world.command(leader, { type: 'projectCreate', name: 'shop', quotas: {} });
+    const id = world.command(leader, { type: 'clusterSet', settings: { paused: true } });
     world.run(500);
     t.match(leader.commands.get(id), {
       type: 'result',
@@ -84,7 +83,7 @@ t.test(
         ok: false,
         error: {
           code: 'N3X_VERSION',
-          message: /^projectCreate needs command format 2, but format 1 is in force: .* on h1 first$/,
+          message: /^clusterSet with settings.paused needs command format 9, but format 8 is in force: .* on h1 first$/,
         },
       },
     });

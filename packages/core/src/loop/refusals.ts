@@ -5,7 +5,6 @@
 import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import type { ErrorBody } from '../base/errors.ts';
 import type { Command } from '../machine/command.ts';
-import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
@@ -71,8 +70,6 @@ export class Refusals {
     const recorded = state.host(hostId)?.refusal;
     if (recorded === undefined && this.#refused.size === 0) return undefined;
     for (const [key, { atMs }] of this.#refused) if (nowMs - atMs >= FORGET_MS) this.#refused.delete(key);
-    // `hostRefusal` needs command format 7 (a version of the log's rules).
-    if (!inForce(state, 7)) return undefined;
     for (const [key, { count, error }] of this.#refused) {
       if (count < WARN_AFTER_REFUSALS) continue;
       const work = clip(key, REFUSAL_TEXT_MAX);

@@ -7,7 +7,7 @@ import { assert } from '../base/assert.ts';
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
 import { applyConfState, applyEmpty, applyProposal } from '../machine/apply.ts';
 import { auditLineFor } from '../machine/audit-line.ts';
-import { ACTOR_SINCE, type Command, PERMIT_SINCE, type Proposal } from '../machine/command.ts';
+import type { Command, Proposal } from '../machine/command.ts';
 import { newerFormatError } from '../machine/command-format.ts';
 import type { CommandResult } from '../machine/command-result.ts';
 import { writtenIn } from '../machine/fields-since.ts';
@@ -167,10 +167,7 @@ export class Replica {
   encode({ requestId, command, principal, permit, atMs }: CommandToEncode): Uint8Array {
     const format = this.#formatInForce;
     const host = this.#state.host(this.#parts.options.hostId)?.name ?? 'unknown';
-    const hasActor = principal !== undefined && format >= ACTOR_SINCE;
-    // Formats before permits have no users, so a proposal without its permit skips no check. The audit log only loses
-    // some details.
-    const by = hasActor ? { principal, host, ...(format >= PERMIT_SINCE ? permit : {}) } : undefined;
+    const by = principal === undefined ? undefined : { principal, host, ...permit };
     return encodeProposal({ format, requestId, atMs, by, command: writtenIn(format, command) });
   }
 

@@ -1,7 +1,6 @@
 /** The changes of leader that n3x starts itself, because Raft's election timeout would come late or never. */
 
 import { NONE } from '../base/none.ts';
-import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Ports } from '../ports/ports.ts';
 import type { Consensus } from './consensus.ts';
@@ -39,7 +38,7 @@ export class Succession {
     this.handOver.tick(consensus, nowMs);
     const { term } = node;
     // Slow leaders are replaced from command format 6 on.
-    const isLate = hasLateGrants && !consensus.isDiskSlow && inForce(state, 6);
+    const isLate = hasLateGrants && !consensus.isDiskSlow;
     // Another voter has campaigned against the slow leader, and this host refused its vote because it got further
     // entries meanwhile. It campaigns itself now, because leases cannot wait for a timeout.
     if (this.slow.term === term - 1 && leader === NONE && node.status().vote === NONE) node.campaign();

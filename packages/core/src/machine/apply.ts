@@ -13,14 +13,13 @@ import { ERROR_CODES } from '../base/errors.ts';
 import type { LogIndex, Term } from '../raft/types.ts';
 import { settleClaims } from './claim/settle.ts';
 import { COMMAND_FORMATS, type Command, type Proposal } from './command.ts';
-import { digestOf, digestWithoutUid, isDigestOf, usedTwice } from './command-digest.ts';
+import { digestOf, isDigestOf, usedTwice } from './command-digest.ts';
 import type { CommandResult } from './command-result.ts';
 import { guarded } from './deletion/guard.ts';
 import { settleDevices } from './device/claims.ts';
 import { applyFollowed } from './follow/requests.ts';
-import { type FormatRange, supportsFormat } from './format-range.ts';
+import { type FormatRange, readsEntry } from './format-range.ts';
 import { addCatalogueImages } from './image/image.ts';
-import { inForce } from './in-force.ts';
 import type { Entry, Rule } from './kind.ts';
 import { KINDS } from './kinds.ts';
 import { settleStreams } from './move/stream.ts';
@@ -90,12 +89,12 @@ export function applyProposal(
   formats: FormatRange = COMMAND_FORMATS,
 ): ApplyOutcome {
   const { format, requestId, atMs, by, command } = proposal;
-  if (!supportsFormat(formats, format)) return { type: 'unsupportedFormat', format };
+  if (!readsEntry(formats, format)) return { type: 'unsupportedFormat', format };
   const { index } = position;
   state.advance(index);
   const seen = state.request(requestId);
   // Only commands of users are compared: a script may reuse a request id by mistake, hosts and the leader never do.
-  const digest = by && (inForce(state, 8) ? digestOf(command) : digestWithoutUid(command));
+  const digest = by && digestOf(command);
   if (seen !== undefined) {
     const isOtherCommand = digest !== undefined && seen.digest !== undefined && !isDigestOf(seen.digest, command);
     return {

@@ -5,8 +5,9 @@
 import type { AuditedChange } from '../model/user/audit.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import type { ApplyOutcome } from './apply.ts';
-import { ACTOR_SINCE, type Command, type Proposal } from './command.ts';
+import type { Command, Proposal } from './command.ts';
 import { needsOf } from './command-needs.ts';
+import { FIRST_ENTRY_FORMAT } from './format-range.ts';
 import { isOutdated, volumeProjects } from './permit.ts';
 import { inOrder } from './state/in-order.ts';
 import type { ClusterState } from './state/state.ts';
@@ -17,13 +18,13 @@ const IDENTIFYING_FIELDS: ReadonlySet<string> = new Set(['type', 'kind', 'name',
 const OWN_REQUEST = /^h\d+\./;
 
 /**
- * Returns who sent a proposal, or undefined for a host's own command. Old formats do not name the user, who is then
+ * Returns who sent a proposal, or undefined for a host's own command. The user of an entry in the first format is
  * `unknown`.
  */
 function principalOf({ by, command, format, requestId }: Proposal): string | undefined {
   if (by !== undefined) return by.principal;
   if (command.type === 'hostJoin') return `token:${command.tokenId}`;
-  if (format >= ACTOR_SINCE || OWN_REQUEST.test(requestId)) return undefined;
+  if (format !== FIRST_ENTRY_FORMAT || OWN_REQUEST.test(requestId)) return undefined;
   const needs = needsOf(command);
   return needs === 'host' || needs === 'server' ? undefined : 'unknown';
 }

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import t from 'tap';
+import type { Command } from './command.ts';
 import { decodeProposal, encodeProposal } from './proposal-codec.ts';
 import { sampleRecords } from './sample.ts';
 import { inOrder } from './state/in-order.ts';
@@ -85,12 +86,6 @@ t.test('what is no proposal is refused and never thrown', (t) => {
   for (let i = 0; i < good.length; i++) t.equal(decodeProposal(good.subarray(0, i)).ok, false);
   const deep = new Uint8Array(1 + 200_000).fill(0x91);
   deep[0] = 2;
-  const newer = encodeProposal({ format: 1, requestId: 'r', atMs: 0, command: { type: 'hostUndrain', name: 'n1' } });
-  t.match(decodeProposal(newer, [1, 2]), {
-    ok: false,
-    reason: 'malformed',
-    message: 'hostUndrain is not a command of format 1',
-  });
   t.match(decodeProposal(deep), { ok: false, reason: 'malformed' });
   t.end();
 });
@@ -119,3 +114,18 @@ t.test('shared bytes stay as they are while further values are encoded', async (
   const values = Array.from({ length: 500 }, (_, at) => String(at).repeat(at % 100 === 99 ? 20_000 : at));
   t.same(values.map(encodeShared).map(decodeValue), values);
 });
+
+t.test(
+  'an entry may be older than the format in force, but has nothing that the last release would skip',
+  async (t) => {
+    const decoded = (format: number, command: Command) =>
+      decodeProposal(encodeProposal({ format, requestId: 'r', atMs: 0, command }));
+    const old = { type: 'vmSnapshot', name: 'web' } as const;
+    for (let format = 2; format <= 8; format++) {
+      t.match(decoded(format, old), { ok: true, proposal: { format, command: old } });
+      t.match(decoded(format, { ...old, quiesce: false }), { ok: false, message: /has no quiesce/ });
+      t.match(decoded(format, { type: 'hostGuestsCompared', hostId: 1 }), { ok: false, message: /is not a command/ });
+    }
+    t.match(decoded(1, old), { ok: false, reason: 'unsupportedFormat' });
+  },
+);

@@ -14,15 +14,12 @@ export function digestOf(command: Command): number {
   return namesVolume ? recordHash(command.type, command) : digestWithoutUid(command);
 }
 
-/** Whether a stored digest is that of `command`, by the rule of any command format. */
+/** Whether a stored digest is that of `command`. Earlier releases stored the digest of a volume's command without its uid. */
 export function isDigestOf(digest: number, command: Command): boolean {
   return digest === digestOf(command) || digest === digestWithoutUid(command);
 }
 
-/**
- * The digest of all commands before format 8. It leaves out the uid, because each retry of a creation draws a new one.
- */
-export function digestWithoutUid(command: Command): number {
+function digestWithoutUid(command: Command): number {
   if (command.type === 'collectionApply') return command.request;
   // `draft` holds values that differ in each retry, such as a newly encrypted secret. The host that takes the request
   // compares those itself.

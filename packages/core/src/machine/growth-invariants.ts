@@ -52,7 +52,7 @@ export class GrowthCheck {
     violations: string[],
   ): void {
     const host = state.host(vm.assignment?.hostId);
-    if (host === undefined || (state.cluster?.commandFormat ?? 0) < 3) return;
+    if (host === undefined) return;
     const capacity = hostCapacity(host);
     const load = state.load(host.id);
     if (

@@ -5,6 +5,7 @@
 import type { z } from 'zod';
 import type { Cluster } from '../model/cluster/cluster.ts';
 import type { ObjectChange } from '../model/object.ts';
+import type { NextFormat } from '../model/since.ts';
 import type { ActionGroup } from '../model/user/role.ts';
 import type { Term } from '../raft/types.ts';
 import type { ClusterState } from './state/state.ts';
@@ -30,8 +31,8 @@ export type Needs = 'host' | 'server' | 'self' | ActionGroup;
 
 /** The rule that applies one type of command. */
 export interface Rule<Command> {
-  /** The first command format that has it. An older build would skip the command, and its state would diverge. */
-  readonly since: number;
+  /** Marks a command that the last release lacks. That build would skip the command, and its state would diverge. */
+  readonly since?: NextFormat;
   readonly needs: Needs;
   /** Applies a command, or refuses it. Depends on nothing but the arguments. */
   apply(tx: Transaction, command: Command, entry: Entry): Verdict;

@@ -6,19 +6,10 @@
 import type { z } from 'zod';
 import { compiled } from '../base/compiled.ts';
 import { describeError } from '../base/errors.ts';
-import {
-  ACTOR_SINCE,
-  COMMAND_FORMATS,
-  commandSchema,
-  FOLLOW_SINCE,
-  PERMIT_SINCE,
-  type Proposal,
-  proposalSchema,
-  REACH_SINCE,
-} from './command.ts';
+import { COMMAND_FORMATS, commandSchema, type Proposal, proposalSchema } from './command.ts';
 import { existsInFormat } from './command-since.ts';
 import { newerFields } from './fields-since.ts';
-import { type FormatRange, supportsFormat } from './format-range.ts';
+import { FIRST_ENTRY_FORMAT, type FormatRange, readsEntry } from './format-range.ts';
 import { inOrder, isObjectOrList } from './state/in-order.ts';
 import { decodeValue, encodeShared } from './state/record-codec.ts';
 
@@ -60,9 +51,8 @@ export function encodeProposal(proposal: Proposal): Uint8Array {
 export function decodeProposal(bytes: Uint8Array, formats: FormatRange = COMMAND_FORMATS): DecodedProposal {
   const format = bytes[0];
   if (format === undefined || format === 0) return { ok: false, reason: 'malformed', message: 'no format byte' };
-  if (!supportsFormat(formats, format)) {
-    const [low, high] = formats;
-    const message = `command format ${format}; this build reads ${low} to ${high}`;
+  if (!readsEntry(formats, format)) {
+    const message = `command format ${format}; this build reads ${FIRST_ENTRY_FORMAT} to ${formats[1]}`;
     return { ok: false, reason: 'unsupportedFormat', format, message };
   }
   let body: unknown;
@@ -76,25 +66,11 @@ export function decodeProposal(bytes: Uint8Array, formats: FormatRange = COMMAND
   }
   const parsed = schemaFor(body['command']).safeParse(Object.assign(body, { format }));
   if (parsed.success) {
-    const { by, command } = parsed.data;
+    const { command } = parsed.data;
     // An older build with that format skips commands and fields that it does not know, so this build must skip them
     // too.
     if (!existsInFormat(format, command)) {
       return { ok: false, reason: 'malformed', message: `${command.type} is not a command of format ${format}` };
-    }
-    if (by !== undefined && format < ACTOR_SINCE) {
-      return { ok: false, reason: 'malformed', message: `proposals of format ${format} do not name a user` };
-    }
-    // At first, `by` had only two fields. Any more are a permit, which records how the request was allowed.
-    if (by !== undefined && format < PERMIT_SINCE && Object.keys(by).length > 2) {
-      return { ok: false, reason: 'malformed', message: `proposals of format ${format} have no permit` };
-    }
-    // `reach` is a hash of the objects that the permit covers.
-    if (by?.reach !== undefined && format < REACH_SINCE) {
-      return { ok: false, reason: 'malformed', message: `permits of format ${format} have no reach` };
-    }
-    if ((by?.commit ?? by?.follow) !== undefined && format < FOLLOW_SINCE) {
-      return { ok: false, reason: 'malformed', message: `permits of format ${format} name no follow` };
     }
     const [newer] = newerFields(format, command);
     if (newer === undefined) return { ok: true, proposal: parsed.data };

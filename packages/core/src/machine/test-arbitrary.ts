@@ -140,7 +140,7 @@ const always = fc.oneof(
   fc.record({ type: fc.constant('vmDelete' as const), name: vmName }),
   fc.record({
     type: fc.constant('commandFormatRaise' as const),
-    format: fc.integer({ min: 2, max: COMMAND_FORMATS[1] }),
+    format: fc.integer({ min: COMMAND_FORMATS[0], max: COMMAND_FORMATS[1] }),
   }),
   fc.record({ type: fc.constant('vmRestart' as const), name: vmName, ifModifiedIndex: fc.nat(30) }),
   fc.boolean().map((held): Command => ({ type: 'hostForecastNote', name: 'n2', held, message: 'a forecast', vms: [] })),

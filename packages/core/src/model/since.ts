@@ -6,6 +6,12 @@
 import { z } from 'zod';
 
 /**
+ * The one format that a marker or a branch may name: the format after that of the last release. The rules know no
+ * format before the release's, so everything else exists in all formats that can be in force.
+ */
+export type NextFormat = 9;
+
+/**
  * What happens to a new value while the cluster is still on an older command format. `refuse`: its command is refused.
  * `omit`: the command is written without the value.
  */
@@ -33,7 +39,7 @@ export function markersOf(schema: z.core.$ZodType): readonly Marker[] {
  * or `extend`, keep the marker.
  */
 export function since<S extends z.ZodType>(
-  format: number,
+  format: NextFormat,
   before: OlderFormatHandling,
   schema: S,
   only?: NewValues<Exclude<z.output<S>, undefined>>,

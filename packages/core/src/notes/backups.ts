@@ -4,7 +4,6 @@ import { firstFew } from '../base/first-few.ts';
 import { testSpec } from '../machine/backup/draft.ts';
 import { selects } from '../machine/backup/due.ts';
 import { keepsFewerBackups } from '../machine/deletion/risks.ts';
-import { inForce } from '../machine/in-force.ts';
 import { liveCopyProblem } from '../machine/snapshot/request.ts';
 import { vmsOfProject } from '../machine/state/project-use.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -20,7 +19,7 @@ import { scheduleGapNotes } from './backup-gaps.ts';
 const VMS_NAMED = 5;
 
 /** Returns the notes for a new backup target. */
-export function targetNotes(state: ClusterState, { name, settings }: BackupTarget): Note[] {
+export function targetNotes({ name, settings }: BackupTarget): Note[] {
   const {
     keyFile = `its key, which \`n3xctl backup target key ${name}\` prints,`,
     repository,
@@ -29,9 +28,7 @@ export function targetNotes(state: ClusterState, { name, settings }: BackupTarge
   } = settings;
   const loginText = repository.startsWith('/') ? '' : ` and ${credentialsFile ?? sshKeyFile ?? 'its login'}`;
   // Backups can include the secrets from command format 7 on.
-  const secrets = inForce(state, 7)
-    ? 'Unless you chose --no-secrets, that key also opens all secrets'
-    : `That needs all hosts upgraded, and \`n3xctl backup target set ${name} --secrets\` for the secrets`;
+  const secrets = 'Unless you chose --no-secrets, that key also opens all secrets';
   const message = `keep a copy of ${keyFile} away from the hosts, with the repository's address${loginText}: nothing can be restored without them. With them, \`n3xctl cluster restore\` brings a lost cluster back. ${secrets}`;
   const notes: Note[] = [{ code: 'KeepBackupKey', message }];
   if (repository.startsWith('/'))

@@ -5,10 +5,9 @@
 import { type Declarable, declarationOf } from '../machine/collection/members.ts';
 import { blockedSpec } from '../machine/follow/behind.ts';
 import { hasDrift } from '../machine/follow/guests.ts';
-import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { type Follow, UNATTENDED_SINCE } from '../model/follow/follow.ts';
+import type { Follow } from '../model/follow/follow.ts';
 import type { Note } from '../model/note.ts';
 import type { VmSet } from '../model/set/vm-set.ts';
 import type { Vm } from '../model/vm/vm.ts';
@@ -24,7 +23,7 @@ export function followedRollbackNotes(state: ClusterState, guest: Vm | VmSet): N
   const follow = followOf(state, guest);
   if (follow === undefined || !hasDrift(guest)) return [];
   // Whether the follow refrains from deploying the spec that the guest was rolled back from.
-  const isHeld = inForce(state, UNATTENDED_SINCE) && blockedSpec(follow, guest) !== undefined;
+  const isHeld = blockedSpec(follow, guest) !== undefined;
   const effect = isHeld
     ? `this rollback lasts until a commit changes its build, or until \`n3xctl follow resume ${follow.name}\``
     : 'its next commit undoes this rollback';

@@ -1,7 +1,6 @@
 /** Notes on what an image made from a VM contains and lacks, and on what a VM from such an image needs. */
 import { guestDisks, machineOf } from '../machine/image/from-vm.ts';
 import { imageOf } from '../machine/image/uses.ts';
-import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import type { Image } from '../model/image/image.ts';
@@ -48,8 +47,7 @@ export function* imageNotes(state: ClusterState, { name, source, origin, machine
   yield { code: 'ImageHasFiles', message };
   if (state.table('backuptarget').size > 0) {
     const message = `no backup has the image yet: the next backup of ${vm.name}, or of any VM on a host with the image, stores it`;
-    if (inForce(state, 8)) yield { code: 'ImageUnsaved', message };
-    else yield { code: 'ImageUnsaved', message: 'no backup has the image until all hosts are upgraded' };
+    yield { code: 'ImageUnsaved', message };
   }
   const [, ...otherDisks] = guestDisks(vm).map((one) => one.name);
   if (source.volume === undefined && otherDisks.length > 0) {

@@ -1,5 +1,4 @@
 /** Checks whether a VM with `--max-loss` can get its replicas and fail over in time. */
-import { inForce } from '../machine/in-force.ts';
 import { longestInterval } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { resetWaitMs } from '../model/host/kernel-watchdog.ts';
@@ -49,9 +48,7 @@ export function graceProblem(state: ClusterState, spec: VmSpec): string | undefi
   const slackSeconds = maxLossSeconds - longestInterval(maxLossSeconds) - leaseSeconds;
   if (graceSeconds <= slackSeconds) return undefined;
   const effect = graceSeconds + leaseSeconds > maxLossSeconds ? 'never fails' : 'may not fail';
-  const wayOut = inForce(state, 8)
-    ? 'remove the grace, and let the cluster wait instead: `n3xctl cluster set replica-wait=DURATION`'
-    : 'shorten the grace, or raise --max-loss';
+  const wayOut = 'remove the grace, and let the cluster wait instead: `n3xctl cluster set replica-wait=DURATION`';
   return `its --host-loss-grace counts against --max-loss, so it ${effect} over by itself: ${wayOut}`;
 }
 

@@ -81,12 +81,12 @@ function notesOfKind(state: ClusterState, before: Declarable | undefined, after:
       if (before?.kind !== 'network') return networkNotes(state, undefined, after);
       return [...networkNotes(state, before, after), ...replacedNetworkLists(before, after)];
     case 'project':
-      return projectNotes(state, before?.kind === 'project' ? before : undefined, after);
+      return projectNotes(before?.kind === 'project' ? before : undefined, after);
     case 'backupschedule':
       if (before?.kind !== 'backupschedule') return scheduleNotes(state, undefined, after);
       return withoutKnown(scheduleNotes(state, before, after), scheduleNotes(state, before, before));
     case 'backuptarget':
-      return before === undefined ? targetNotes(state, after) : [];
+      return before === undefined ? targetNotes(after) : [];
     case 'image':
       return before === undefined ? [...imageNotes(state, after)] : [];
     case 'device':

@@ -1,7 +1,5 @@
 /** Notes about projects. */
 import { hasPassword, withoutSecrets } from '../base/url-secrets.ts';
-import { inForce } from '../machine/in-force.ts';
-import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
 import type { Project } from '../model/project/project.ts';
 
@@ -9,7 +7,7 @@ import type { Project } from '../model/project/project.ts';
  * Returns the notes for a new or changed project: the risks of newly approved sources, and that a disk quota does not
  * limit snapshots.
  */
-export function projectNotes(state: ClusterState, before: Project | undefined, after: Project): Note[] {
+export function projectNotes(before: Project | undefined, after: Project): Note[] {
   const { name, quotas, approved } = after;
   const notes: Note[] = [];
   for (const ref of approved?.sources ?? []) {
@@ -24,7 +22,7 @@ export function projectNotes(state: ClusterState, before: Project | undefined, a
   }
   const diskQuotaMib = quotas.diskMib?.maximum;
   const limitsDisk = diskQuotaMib !== undefined && diskQuotaMib !== before?.quotas.diskMib?.maximum;
-  if (limitsDisk && quotas.snapshotMib === undefined && inForce(state, 6)) {
+  if (limitsDisk && quotas.snapshotMib === undefined) {
     const message = `disk= does not limit snapshots: "n3xctl project set ${name} snapshots=SIZE" does`;
     notes.push({ code: 'SnapshotsUnlimited', message });
   }

@@ -1,7 +1,6 @@
 /** Notes about the lasting limitations of a VM's spec, as opposed to the effects of one change. */
 import { firstFew } from '../base/first-few.ts';
 import { hasPassword, withoutSecrets } from '../base/url-secrets.ts';
-import { inForce } from '../machine/in-force.ts';
 import { portClaims } from '../machine/network/cluster-ports.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -118,7 +117,7 @@ function* failoverStayNotes(state: ClusterState, spec: VmSpec, before?: VmSpec):
   const { failover, placement } = spec;
   if (failover !== 'stay' || before?.failover === 'stay' || state.hostCount < 2) return;
   if (placement.host !== undefined || placement.strategy === 'manual') return;
-  const wayOut = inForce(state, 7) ? ': --failover off lets them move it, and still waits for a lost host' : '';
+  const wayOut = ': --failover off lets them move it, and still waits for a lost host';
   yield {
     code: 'DrainsSkip',
     message: `with --failover stay, drains and evacuations leave the VM on its host${wayOut}`,

@@ -2,7 +2,6 @@
 
 import { assert } from '../base/assert.ts';
 import { hasAgentPort } from '../guest/flake-writer.ts';
-import { inForce } from '../machine/in-force.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { haveOtherVolumes, keptAccessText } from '../machine/vm/rollback.ts';
@@ -36,13 +35,12 @@ export function specOf(object: Vm | VmSet): VmSpec {
  * Explains whether and when an image-based guest gets changed ssh keys. Before command format 7, a guest that has
  * booted does not get them.
  */
-function keysNote(state: ClusterState, vm: string, before: VmSpec, after: VmSpec): Note {
+function keysNote(vm: string, before: VmSpec, after: VmSpec): Note {
   const removed = keysWithout(keysOf(before), keysOf(after));
   const keepsText = removed.length === 0 ? 'keeps its keys' : `keeps its login for ${keysText(removed)}`;
   const manualAdvice = `a guest that has booted ${keepsText}: change its authorized_keys from within`;
   if (!setsKeysAtBoot(after))
     return { code: 'KeysStay', message: `only Linux with cloud-init gets new keys at a start, so ${manualAdvice}` };
-  if (!inForce(state, 7)) return { code: 'KeysStay', message: `not all hosts are upgraded, so ${manualAdvice}` };
   const message = `a guest whose qemu-guest-agent may run commands gets the keys immediately. Any other guest ${keepsText} until cloud-init runs at its next start: \`n3xctl vm show ${vm}\` says what the guest has confirmed`;
   return { code: 'KeysDelayed', message };
 }
@@ -79,7 +77,7 @@ function* imageGuestNotes(
   const next = bootOf(after.source);
   if (old === undefined || next === undefined) return;
   const vm = kind === 'vm' ? name : memberName(name, 0);
-  if (!haveSameKeys(before, after)) yield keysNote(state, vm, before, after);
+  if (!haveSameKeys(before, after)) yield keysNote(vm, before, after);
   if (setsKeysAtBoot(before) && !setsKeysAtBoot(after)) yield* unremovedKeyNotes(state.vm(vm), before);
   // A change that is an object is itself a note.
   for (const { change } of specChanges(before, after)) if (typeof change === 'object') yield change;

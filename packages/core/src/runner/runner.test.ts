@@ -122,9 +122,8 @@ t.test('a copy asks for its address by MAC, and any other guest keeps its lease'
 
 t.test('a VM from an image counts as a clone, because the image may have booted', async (t) => {
   const identityWith = (root: object) => {
-    const cluster = new SampleCluster();
     const { spec } = machine({}, { volumes: [disk('root', root)] });
-    return initialIdentity(cluster.state, spec)?.identity;
+    return initialIdentity(spec)?.identity;
   };
   t.same([{}, { image: 'base' }, { from: 'v1-0' }].map(identityWith), [
     undefined,

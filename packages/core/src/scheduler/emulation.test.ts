@@ -1,6 +1,5 @@
 import t from 'tap';
 import { testSpec } from '../machine/backup/draft.ts';
-import { newerFields } from '../machine/fields-since.ts';
 import { specObstacle } from '../machine/move/obstacles.ts';
 import { SampleCluster, sampleSpec } from '../machine/sample.ts';
 import { needsBuild } from '../machine/vm/spec-changes.ts';
@@ -55,10 +54,8 @@ t.test('only QEMU emulates, and only aarch64', async (t) => {
   t.match(said({ placement: { emulate: true } }), /needs --system aarch64-linux/);
 });
 
-t.test('formats, builds, moves and tests of backups know about emulation', async (t) => {
+t.test('builds, moves and tests of backups know about emulation', async (t) => {
   const spec = sampleSpec(ARM);
-  const command = { type: 'vmCreate', name: 'a', uid: 'a', spec, power: 'running' } as const;
-  t.match(newerFields(5, command), [{ path: ['spec', 'placement', 'emulate'], before: 'refuse' }]);
   t.ok(needsBuild(sampleSpec({ source: ARM.source }), spec));
   t.match(specObstacle(spec), /only guests for x86_64 migrate live/);
   t.same(testSpec(spec)?.placement, spec.placement);

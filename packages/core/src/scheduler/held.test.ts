@@ -1,11 +1,8 @@
 /** What stays on its host during and after an upgrade, without any step of its owner. */
 import t from 'tap';
 import { planMoves } from '../control/moves.ts';
-import { LeaseKeeper } from '../lease/lease-keeper.ts';
 import { MirrorLab, there } from '../machine/mirror/test-cluster.ts';
 import { Transaction } from '../machine/state/transaction.ts';
-import type { VmSpecInput } from '../model/vm/vm.ts';
-import { whyHeld } from './held.ts';
 import { schedule } from './schedule.ts';
 
 function setFormat({ state }: MirrorLab, commandFormat: number): void {
@@ -69,43 +66,4 @@ t.test('the peer counts once the other host is removed', async (t) => {
   lose(lab);
   lab.remove(1);
   t.match(schedule(lab.state, 2), [{ type: 'vmAssign', hostId: 2 }]);
-});
-
-/** A VM with a module on n1 in command format 7, whose build has this many disks. */
-function withModule(disks: number, spec: Partial<VmSpecInput> = {}): MirrorLab {
-  const lab = new MirrorLab([0, 0, 0]);
-  setFormat(lab, 7);
-  lab.create('db', { source: { kind: 'inline', modules: [{ kind: 'text', name: 'db.nix', text: '{ }' }] }, ...spec });
-  lab.assign('db', 1);
-  const { name, uid, epoch } = lab.which();
-  const status = { ...there(lab.state.vm(name)).status, evaluated: { vcpu: 1, memoryMib: 512, disks } };
-  lab.apply({ type: 'vmReport', hostId: 1, reports: [{ name, uid, epoch, status }] });
-  return lab;
-}
-
-function failovers({ state }: MirrorLab): string[] {
-  const keeper = new LeaseKeeper();
-  keeper.becomeLeader();
-  keeper.clock(0);
-  keeper.clock(60_000);
-  return keeper.plan(state, 1).map(({ key }) => key);
-}
-
-t.test('until the last host is upgraded, a VM stays with the images of its modules', async (t) => {
-  const lab = withModule(1);
-  t.match(whyHeld(lab.state, there(lab.state.vm('db'))), /upgrade all hosts/);
-  t.same(failovers(lab), []);
-  t.match(drained(lab), /db has modules that may keep data on its host/);
-  for (const free of [withModule(0), withModule(1, { disposable: true })]) {
-    t.same(failovers(free), ['failover/1/db']);
-    t.equal(drained(free), 'vmMove');
-  }
-});
-
-t.test('nor is it preempted', async (t) => {
-  const preempts = (lab: MirrorLab): boolean => {
-    lab.create('big', { memoryMib: 16_384, priority: 100, placement: { host: 'n1' } });
-    return schedule(lab.state, 1).some(({ type }) => type === 'vmPreempt');
-  };
-  t.same([preempts(withModule(0)), preempts(withModule(1))], [true, false]);
 });

@@ -3,13 +3,11 @@
  * keep the rules of the older builds meanwhile, so these rules bind those who propose: the leader and the API.
  */
 import { isAwaited } from '../machine/host/awaited.ts';
-import { inForce } from '../machine/in-force.ts';
 import { whyMustStay } from '../machine/move/moving.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
 import type { MoveCause } from '../model/move/move.ts';
 import { type Vm, vmVolumes } from '../model/vm/vm.ts';
-import { hasUnlistedData } from '../model/volume/vm-data.ts';
 import type { StoredVolume, VmVolume } from '../model/volume/volume.ts';
 
 /** A volume on DRBD whose peer counts as in sync, but may have old data. */
@@ -45,14 +43,12 @@ export function doubtedPeerOf(state: ClusterState, vm: Vm): DoubtedPeer | undefi
 export function doubtText(state: ClusterState, { volume, owner, peer }: DoubtedPeer): string {
   if (isAwaited(state, owner))
     return `${peer} may have old data of the volume ${volume}, until ${owner.name} has joined the recovered cluster`;
-  const when = inForce(state, 8) ? `while ${owner.name} is up` : 'once all hosts are upgraded';
+  const when = `while ${owner.name} is up`;
   return `${peer} may have old data of the volume ${volume}, until n3x has compared both images, which it does ${when}`;
 }
 
 /** Why a VM must not leave the host of its data yet, as text to follow its name. Undefined if it may. */
 export function whyHeld(state: ClusterState, vm: Vm): string | undefined {
-  if (!inForce(state, 8) && hasUnlistedData(vm))
-    return 'has modules that may keep data on its host, which older builds would leave behind: upgrade all hosts';
   const doubt = doubtedPeerOf(state, vm);
   return doubt && `stays with its data, because ${doubtText(state, doubt)}`;
 }

@@ -12,7 +12,7 @@ import type { Loads } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Host, hostZone } from '../model/host/host.ts';
 import { hasPair } from '../model/placement/placement.ts';
-import { holdsRunner, problemWith, STANDBY_MAX, STANDBY_SINCE, STANDBY_WANTED } from '../model/standby/standby.ts';
+import { holdsRunner, problemWith, STANDBY_MAX, STANDBY_WANTED } from '../model/standby/standby.ts';
 import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { wantedBuild } from '../model/vm/wanted-build.ts';
@@ -84,7 +84,6 @@ class StandbyJudge {
     // A runner is made for the architecture of the host that built it.
     if (host.id === this.#vmHost.id || facts === undefined || facts.system !== this.#vmHost.facts?.system)
       return 'never';
-    if (facts.commandFormats[1] < STANDBY_SINCE) return 'never';
     // The usual case: it fits even while the loads still count the VM on its own host.
     if (misfitsOf(this.#needs, host, this.#state.indexes, this.#state.load(host.id)).length === 0) return 'now';
     const against = misfitsOf(this.#needs, host, this.#loads, this.#loads.of(host.id));

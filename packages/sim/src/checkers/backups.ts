@@ -8,7 +8,6 @@
  */
 
 import { failuresOf } from '@n3x/core/machine/backup/record';
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type BackupJob, isActive } from '@n3x/core/model/backup/backup-job';
 import type { Slices } from '@n3x/core/model/backup/backup-target';
@@ -88,8 +87,6 @@ interface JobRecord {
   readonly uids: Map<string, readonly string[]>;
   /** For a copy job, the log index of the newest cluster state in its source when the job was created. */
   readonly stateIndex: number;
-  /** Whether the command format at the job's creation required backups to save the cluster state too. */
-  readonly needsState: boolean;
   /** Its host kept writing after the log had ended the job. */
   isLate: boolean;
 }
@@ -233,7 +230,7 @@ export class BackupChecker implements WorldObserver, RepositoryObserver {
 
   /** Checks that a successful backup of the VM `saved` has also saved the cluster's state, if it had to. */
   #checkState(state: ClusterState, job: BackupJob, saved: Vm | undefined): void {
-    if (job.type === 'backup' && job.state === 'done' && saved !== undefined && this.#jobs.get(job.name)?.needsState)
+    if (job.type === 'backup' && job.state === 'done' && saved !== undefined && this.#jobs.has(job.name))
       checkStateSaved(state, job, saved.uid, this.#repository(job.target ?? ''));
   }
 
@@ -247,7 +244,6 @@ export class BackupChecker implements WorldObserver, RepositoryObserver {
         incarnation: this.#incarnations.get(job.schedule ?? ''),
         uids: new Map(),
         stateIndex,
-        needsState: inForce(state, 7),
         isLate: false,
       });
       this.#named[type === 'delete' ? 'deleted' : 'read'].add(backup);
@@ -375,7 +371,7 @@ export class BackupChecker implements WorldObserver, RepositoryObserver {
     record.isLate ||= currentJob === undefined || !isActive(currentJob);
     const state = this.#state();
     if (state !== undefined && backup !== undefined)
-      this.longJobs.stored(state, backup, currentJob?.state === 'running' && currentJob.snapshot === backup.snapshot);
+      this.longJobs.stored(backup, currentJob?.state === 'running' && currentJob.snapshot === backup.snapshot);
     if (backup?.isWhole !== true) return;
     this.#storedBackups.push(backup);
     const { snapshot = '' } = backup;

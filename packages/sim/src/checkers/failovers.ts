@@ -5,7 +5,6 @@
  */
 
 import type { Proposal } from '@n3x/core/machine/command';
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
@@ -133,7 +132,7 @@ export class FailoverChecker implements WorldObserver {
         `VM ${vm.name} loses its last writes to an orderly shutdown of ${volumeHost.name}`,
       );
     }
-    if (this.#lacksWrites(before, newest) && inForce(state, 8)) this.#checkLoss(state, before, proposal);
+    if (this.#lacksWrites(before, newest)) this.#checkLoss(state, before, proposal);
     this.counts[isByUser(proposal) ? 'failoversByHand' : 'failoversByThemselves'] += 1;
     // A volume has a `line` only if an earlier restore or failover has produced it.
     if (vmVolumes(before).some(({ line }) => line !== undefined)) this.counts.failoversInARow += 1;

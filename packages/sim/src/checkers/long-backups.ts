@@ -5,7 +5,6 @@
 import { RENEWALS_MAX } from '@n3x/core/machine/backup/lost-snapshot';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { jobInTheWay } from '@n3x/core/machine/backup/turns';
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import type { BackupOutcome } from '@n3x/core/ports/backups';
@@ -53,15 +52,9 @@ export class LongBackupChecker {
    * A job has stored a step or a whole backup. Either replaces the earlier steps of its VM. `isOnTime` means that the
    * log still has the job running, on the same snapshot.
    */
-  stored(state: ClusterState, backup: RepositoryBackup, isOnTime: boolean): void {
+  stored(backup: RepositoryBackup, isOnTime: boolean): void {
     this.#unprotectSteps(({ vmUid, target }) => vmUid === backup.vmUid && target === backup.target);
-    if (
-      isOnTime &&
-      !backup.isWhole &&
-      inForce(state, 8) &&
-      !this.#areClocksWrong &&
-      !this.#fullTargets.has(backup.target)
-    )
+    if (isOnTime && !backup.isWhole && !this.#areClocksWrong && !this.#fullTargets.has(backup.target))
       this.#protectedSteps.set(backup, 0);
   }
 
@@ -101,7 +94,7 @@ export class LongBackupChecker {
 
   /** Checks an entry that has changed a job. */
   changed(state: ClusterState, before: BackupJob | undefined, job: BackupJob): void {
-    if (!inForce(state, 8) || before === undefined) return;
+    if (before === undefined) return;
     const active = activeJobs(state);
     if (job.type === 'prune' && job.state === 'done') this.#fullTargets.delete(job.target ?? '');
     this.#count(before, job, active);

@@ -3,7 +3,6 @@
  * before its guest starts, and snapshots of mirrors. A content is a number that represents the data. `TORN` is the
  * content that mixes several states.
  */
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
@@ -140,7 +139,7 @@ export class MirrorCopyChecker implements WorldObserver {
     if (!this.#initialSources.has(uid)) {
       this.#initialSources.set(uid, origin ?? { type: image === undefined ? 'empty' : 'image' });
       const isMirrored = [...state.hosts()].some((host) => poolEngine(host, pool) !== undefined);
-      if (isMirrored && inForce(state, 7)) this.#awaited.add(uid);
+      if (isMirrored) this.#awaited.add(uid);
     }
     if (!created || origin !== undefined || !this.#awaited.delete(uid)) return;
     if (mirror === undefined)

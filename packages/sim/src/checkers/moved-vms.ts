@@ -5,7 +5,6 @@
  */
 
 import { NONE } from '@n3x/core/base/none';
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host/host';
 import { isLeaving, moveOf } from '@n3x/core/model/move/move';
@@ -32,9 +31,6 @@ export const TARGET_STARTS = rule('L2 target-starts', {
   shows: ['entries', 'applies'],
 });
 
-/** The first command format with these rules. */
-const SINCE_FORMAT = 6;
-
 /** Follows moved VMs until they start. */
 export class MovedVmChecker {
   readonly #vms = new Map<string, Vm>();
@@ -44,7 +40,6 @@ export class MovedVmChecker {
 
   /** Processes the changes of one entry. Throws `Violation`. */
   applied(changes: readonly ObjectChange[], state: ClusterState): void {
-    if ((state.cluster?.commandFormat ?? 0) < SINCE_FORMAT) return;
     for (const { kind, name, object } of changes) {
       if (object?.kind === 'vm') this.#checkVm(state, object);
       else if (object?.kind === 'host') this.#checkHost(state, object);
@@ -89,7 +84,7 @@ export class MovedVmChecker {
     this.#drained.add(id);
     const needsHost = (vm: Vm): boolean =>
       vm.spec.disposable !== true && vm.volumes?.some(({ created, place }) => created && place?.hostId === id) === true;
-    const vmWithData = !wasDrained && reachable && inForce(state, 8) ? [...state.vms()].find(needsHost) : undefined;
+    const vmWithData = !wasDrained && reachable ? [...state.vms()].find(needsHost) : undefined;
     if (vmWithData !== undefined)
       throw new Violation(DRAIN_TAKES_DATA, `${name} is drained, but has the data of ${vmWithData.name}`);
     const [down] = [...this.#stoppedByMove].find(([, hostId]) => hostId === id) ?? [];

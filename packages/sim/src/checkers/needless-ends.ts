@@ -3,7 +3,6 @@
  * For each process, the checker notes whether the committed log has given any such reason since its start. It demands
  * one when a host stops that process.
  */
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { moveOf } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
@@ -33,8 +32,6 @@ interface GuestProcess {
   readonly host: ObservedHost;
   readonly vm: DriverVm;
   readonly restarts: number;
-  /** Whether the command format lets the fencing watchdog freeze it. */
-  readonly freezes: boolean;
   /** Whether the log has given a reason to end it. */
   mayEnd: boolean;
   /** The log index at which the VM was taken from this host. */
@@ -57,9 +54,8 @@ function hasReason(state: ClusterState, run: GuestProcess): boolean {
   // VM.
   if (vm.assignment !== null)
     return vm.generation !== started.generation || (vm.assignment.hostId !== host.id && !couldReturn(state, vm, run));
-  // It has lost its assignment. That justifies ending it only before format 6, which could not freeze guests, or if it
-  // cannot resume there unchanged.
-  return !inForce(state, 6) || vm.generation !== started.generation || vmVolumes(vm).some(({ created }) => !created);
+  // It has lost its assignment. That justifies ending it only if it cannot resume there unchanged.
+  return vm.generation !== started.generation || vmVolumes(vm).some(({ created }) => !created);
 }
 
 /**
@@ -108,13 +104,6 @@ export class NeedlessEndChecker implements WorldObserver {
    */
   #stopped: GuestProcess[] = [];
   #thaws = 0;
-  /**
-   * The last index before command format 6, which freezes guests instead of killing them, and before format 7, which
-   * also freezes guests on mirrors.
-   */
-  readonly #lastIndexBeforeFormat = { 6: 0, 7: 0 };
-  /** Whether there were VMs before format 8. */
-  #isUpgraded = false;
 
   /** `state` returns the committed state of the cluster. */
   constructor(state: () => ClusterState | undefined) {
@@ -128,10 +117,6 @@ export class NeedlessEndChecker implements WorldObserver {
 
   /** Call this with the changes of each committed entry. */
   applied(changes: readonly ObjectChange[]): void {
-    const state = this.#state();
-    for (const format of [6, 7] as const)
-      if (state !== undefined && !inForce(state, format)) this.#lastIndexBeforeFormat[format] = state.index;
-    this.#isUpgraded ||= state !== undefined && state.vmCount > 0 && !inForce(state, 8);
     for (const { kind, name, object, before } of changes) {
       if (kind === 'vm') for (const run of this.#runs.get(name)?.values() ?? []) this.#noteReasons(run);
       if (object?.kind === 'host' && before?.kind === 'host' && object.reachable && !before.reachable)
@@ -160,19 +145,14 @@ export class NeedlessEndChecker implements WorldObserver {
   frozen(host: ObservedHost, uid: string, isFrozen: boolean): void {
     if (!isFrozen) this.#thaws++;
     // `nextHostId` is 2 if the cluster has only ever had one host. Other clusters are not checked, because the deadline
-    // of the fencing watchdog stays until the next lease after an upgrade or the removal of a host.
-    else if (this.#state()?.cluster?.nextHostId === 2 && !this.#isUpgraded)
+    // of the fencing watchdog stays until the next lease after the removal of a host.
+    else if (this.#state()?.cluster?.nextHostId === 2)
       throw new Violation(NOT_FROZEN, `VM ${uid} is frozen on ${host.name}, which is the only host`);
   }
 
   course(host: ObservedHost, course: VmProcessEvent): void {
     if (course.type === 'started') {
-      const format = course.vm.volumes?.some(({ mirror }) => mirror !== undefined) ? 7 : 6;
-      const freezes =
-        host.loop !== undefined &&
-        inForce(host.loop.state, format) &&
-        course.vm.epoch > this.#lastIndexBeforeFormat[format];
-      const run = { host, vm: course.vm, restarts: course.restarts, freezes, mayEnd: false };
+      const run = { host, vm: course.vm, restarts: course.restarts, mayEnd: false };
       this.#runs.set(run.vm.name, (this.#runs.get(run.vm.name) ?? new Map()).set(host, run));
       this.#noteReasons(run);
       return;
@@ -181,7 +161,7 @@ export class NeedlessEndChecker implements WorldObserver {
       const run = runs.get(host);
       if (run?.vm.uid !== course.uid) continue;
       if (runs.delete(host) && runs.size === 0) this.#runs.delete(name);
-      if (course.cutShort === 'watchdog' && run.freezes)
+      if (course.cutShort === 'watchdog')
         throw new Violation(NOT_ENDED, `the fencing watchdog of ${host.name} kills VM ${name}`);
     }
   }

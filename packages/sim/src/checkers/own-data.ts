@@ -7,7 +7,6 @@
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isLeaving } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { dataPathsIn, mountPointOf } from '../world/guest-places.ts';
@@ -40,9 +39,6 @@ export const TRANSFER_STOPPED = rule('S9 transfer-stopped', {
   shows: ['clients', 'applies'],
 });
 
-/** Before this command format, the data of a module does not keep its VM on its host. */
-const MODULE_DATA_FORMAT = 8;
-
 /** The data that a guest must find when it starts. */
 interface Guest {
   /** Its last writes, by path. */
@@ -50,8 +46,6 @@ interface Guest {
   /** The paths of its volumes as of the last entry, by uid. */
   paths: ReadonlyMap<string, string>;
   isDisposable: boolean;
-  /** Writes under an earlier epoch than this have been given up. */
-  firstEpoch: number;
   /** The generation of its last rollback, which may return to a build without a volume. */
   rolledBackAt: number;
   /** The index of the last transfer for which a host has touched its data. */
@@ -83,7 +77,7 @@ export class OwnDataChecker implements WorldObserver {
   }
 
   #guestNamed(name: string): Guest {
-    const fresh = { data: new Map(), paths: new Map(), isDisposable: false, firstEpoch: 0, rolledBackAt: 0 };
+    const fresh = { data: new Map(), paths: new Map(), isDisposable: false, rolledBackAt: 0 };
     const guest = this.#guests.get(name) ?? fresh;
     this.#guests.set(name, guest);
     return guest;
@@ -100,13 +94,6 @@ export class OwnDataChecker implements WorldObserver {
       if (applied !== undefined) this.#trackCommand(vm, applied.proposal.command, before);
       this.#trackRenames(guest, before);
       trackSpec(guest, vm);
-      if ((state.cluster?.commandFormat ?? 0) < MODULE_DATA_FORMAT && vm.spec.source.kind === 'inline') {
-        // In these formats, the VM gives up all writes from before its present assignment, and all writes once it
-        // leaves its host.
-        const home = isLeaving(vm) ? undefined : (vm.assignment ?? vm.takenFrom);
-        // The cancellation of a move brings no files back.
-        guest.firstEpoch = Math.max(guest.firstEpoch, home?.epoch ?? state.index);
-      }
     }
   }
 
@@ -195,7 +182,6 @@ export class OwnDataChecker implements WorldObserver {
       throw new Violation(TRANSFER_STOPPED, `VM ${name} starts on ${host.name} in the middle of a transfer`);
     if (guest.isDisposable) return;
     for (const last of guest.data.values()) {
-      if (last.epoch < guest.firstEpoch) continue;
       const hasVolume = last.volume !== undefined && guest.paths.has(last.volume);
       // The guest looks for the data of a volume at its mount point, whatever its build calls that place.
       const isThere = (path: string) =>

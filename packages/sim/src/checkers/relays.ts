@@ -3,7 +3,6 @@
  * gives the agents time to reconnect to a server before it takes the next server out of service.
  */
 
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { isTaken } from '@n3x/core/model/rollout/rollout-host';
@@ -86,7 +85,7 @@ export class RelayChecker implements WorldObserver {
    * that state only once.
    */
   whyNotSettled({ leader, network }: World, state: ClusterState): string | undefined {
-    if (leader === undefined || state.hostCount <= this.#directHosts || !inForce(state, 6)) return undefined;
+    if (leader === undefined || state.hostCount <= this.#directHosts) return undefined;
     const hosts = [...state.hosts()].filter(({ reachable }) => reachable);
     const servers = hosts.filter(({ settings }) => settings.role !== 'agent');
     // A cluster near the limit may lose its relays at any moment, so its agents need a link to whoever leads.

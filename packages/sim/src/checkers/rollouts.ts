@@ -8,7 +8,6 @@
  * put it back afterwards.
  */
 
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type Rollout, shareOf } from '@n3x/core/model/rollout/rollout';
@@ -318,7 +317,7 @@ function assertFirstHookRan(host: SimulatedHost | undefined, token: number): voi
  */
 function assertSetsCanSpareHost(host: SimulatedHost | undefined, token: number): void {
   const state = host?.loop?.state;
-  if (host?.system.hooks.exist !== true || state === undefined || !inForce(state, 6)) return;
+  if (host?.system.hooks.exist !== true || state === undefined) return;
   const one = [...state.table('rollouthost').all()].find((one) => one.token === token);
   if (one?.way !== 'reboot' || one.mayStop || [...state.hosts()].length === 1) return;
   const needed = [...state.vmsOnHost(host.id)].find((vm) => setCannotSpare(state, vm));
@@ -332,7 +331,7 @@ function assertSetsCanSpareHost(host: SimulatedHost | undefined, token: number):
  */
 function assertLongerLease(host: SimulatedHost | undefined, token: number): void {
   const state = host?.loop?.state;
-  if (host === undefined || state === undefined || !inForce(state, 6) || !host.fence.holds) return;
+  if (host === undefined || state === undefined || !host.fence.holds) return;
   if (state.cluster?.settings.restartLeaseSeconds === 0 || state.host(host.id)?.restarting !== undefined) return;
   if (![...state.table('rollouthost').all()].some((one) => one.token === token && one.way === 'live')) return;
   const exposed = [...state.vmsOnHost(host.id)].find(({ spec, status }) => isFenced(spec) && status.pid !== undefined);

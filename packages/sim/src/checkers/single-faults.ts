@@ -5,7 +5,6 @@
  */
 
 import type { Proposal } from '@n3x/core/machine/command';
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { AFTER_TIMEOUT_SECONDS, WAITS_FOR_VM } from '@n3x/core/model/start-order/start-order';
 import { restartOf } from '@n3x/core/model/vm/care';
@@ -190,7 +189,7 @@ export class SingleFaultChecker implements WorldObserver {
 
 /** Checks that a voter which has shut down has left the other hosts a quorum, if any of them may vote. */
 function assertQuorumLeft(state: ClusterState, [host]: readonly SimulatedHost[]): void {
-  if (host === undefined || host.isUp || !inForce(state, 6) || state.host(host.id)?.membership !== 'voter') return;
+  if (host === undefined || host.isUp || state.host(host.id)?.membership !== 'voter') return;
   const others = [...state.hosts()].filter(({ id, settings }) => id !== host.id && settings.role !== 'agent');
   if (others.length === 0 || others.filter(({ membership }) => membership === 'voter').length > 1) return;
   throw new Violation(VOTE_FIRST, `${host.name} has shut down, and taken the quorum with it`);

@@ -3,7 +3,6 @@
  * version of one source in a build, and its `stored` reference identifies that version. The checker is derived from the
  * promises of the rule below, not from the state machine's `apply`.
  */
-import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Pin } from '@n3x/core/model/vm/built';
 import type { Vm } from '@n3x/core/model/vm/vm';
@@ -26,20 +25,10 @@ export class SourceChecker {
   /** The version of each source: for each revision of a set, and for each VM between two rebuilds. */
   readonly #versions = new Map<string, string | undefined>();
   /**
-   * The lines of builds that may have begun before the cluster had sources, by VM and generation. Each host used its
-   * own sources then. A line is a VM or a set between two rebuilds.
-   */
-  readonly #early = new Map<string, string>();
-  /** The versions in those builds, by line. The line keeps them. */
-  readonly #inherited = new Set<string>();
-  /** Number of rebuilds up to each revision of a set. */
-  readonly #rebuilds = new Map<string, number>();
-  /**
    * By VM and generation, the generation of the rebuild that it descends from. Rebuild numbers would not do, because a
    * rollback makes them repeat.
    */
   readonly #origins = new Map<string, number>();
-  #hasSources = true;
   #builds = 0;
 
   /** Number of reports of a build with sources. */
@@ -50,12 +39,7 @@ export class SourceChecker {
   /** Processes the changes of one entry. Throws `Violation`. */
   applied(changes: readonly ObjectChange[]): void {
     for (const { object } of changes) {
-      if (object?.kind === 'vmset') {
-        for (const { number, rebuilds = 0 } of object.revisions)
-          this.#rebuilds.set(`${object.uid}/${number}`, rebuilds);
-      }
       if (object?.kind !== 'cluster') continue;
-      this.#hasSources = object.commandFormat >= SOURCES_SINCE;
       for (const source of Object.values(object.sources ?? {})) this.#clusterVersions.add(source?.pin.stored ?? '');
     }
     for (const { object } of changes) if (object?.kind === 'vm') this.#checkVm(object);
@@ -73,16 +57,7 @@ export class SourceChecker {
       revision?.restores ?? (last?.rebuilds === revision?.rebuilds ? last?.generation : undefined);
     const origin = this.#origins.get(`${uid}/${parentGeneration}`) ?? generation;
     this.#origins.set(`${uid}/${generation}`, origin);
-    const line =
-      memberOf === undefined
-        ? `${uid}/${revision?.rebuilds ?? 0}`
-        : `${memberOf.uid}/${this.#rebuilds.get(`${memberOf.uid}/${memberOf.template}`)}`;
-    if (!this.#hasSources) this.#early.set(`${uid}/${generation}`, line);
-    if (built === undefined) return;
-    const early = this.#early.get(`${uid}/${built.generation}`);
-    if (early !== undefined)
-      for (const { stored } of built.pins) this.#inherited.add(`${early}/${stored?.replace(FORGED, '')}`);
-    if (built.generation !== generation || early !== undefined) return;
+    if (built?.generation !== generation) return;
     this.#builds += 1;
     const [owner, ownerText] =
       memberOf === undefined
@@ -91,8 +66,7 @@ export class SourceChecker {
     for (const reported of built.pins) {
       // Ignore the marks of sources that an agent has forged: `vouching.ts` checks those.
       const pin = { ...reported, stored: reported.stored?.replace(FORGED, '') };
-      const isKnown = this.#clusterVersions.has(pin.stored ?? '') || this.#inherited.has(`${line}/${pin.stored}`);
-      if (pin.role !== undefined && !isKnown) {
+      if (pin.role !== undefined && !this.#clusterVersions.has(pin.stored ?? '')) {
         throw new Violation(SOURCES, `${name} is built from ${pin.stored}, which the cluster never had`);
       }
       const before = this.#firstVersion(owner, pin);

@@ -50,9 +50,6 @@ export const VOTE_FIRST = rule('L2 vote-first', {
   shows: ['entries', 'applies'],
 });
 
-/** The first command format with these rules. */
-const SINCE_FORMAT = 6;
-
 /** Whether a VM runs and is ready on a reachable host, and has not been told to leave it. */
 function isUp(state: ClusterState, vm: Vm | undefined): vm is Vm {
   return vm !== undefined && isServing(vm) && !isLeaving(vm) && state.host(vm.assignment?.hostId)?.reachable === true;
@@ -107,7 +104,6 @@ export class UpkeepChecker {
    * Throws `Violation`.
    */
   applied(changes: readonly ObjectChange[], state: ClusterState, isFromController: boolean): void {
-    if ((state.cluster?.commandFormat ?? 0) < SINCE_FORMAT) return;
     for (const { kind, name, object } of changes) {
       if (object?.kind === 'rollout') this.#checkRollout(state, object, isFromController);
       if (object?.kind === 'vm') this.#checkVm(state, object, isFromController);

@@ -17,8 +17,8 @@ export const ACCESS_MUTATIONS: readonly Mutation[] = [
     'a permit gets the index at which it is proposed, not the one at which it was checked',
     WHERE,
     {
-      find: 'PERMIT_SINCE ? permit : {}',
-      replace: 'PERMIT_SINCE && permit !== undefined ? { ...permit, checkedAt: this.#state.index } : {}',
+      find: '{ principal, host, ...permit }',
+      replace: '{ principal, host, ...(permit && { ...permit, checkedAt: this.#state.index }) }',
     },
   ),
   bug('permit-off-by-one', 'a permit covers the next entry too', WHERE, {

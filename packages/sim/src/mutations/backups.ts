@@ -6,7 +6,7 @@ const BACKUPS = { workload: 'backups', profile: 'calm', budget: 40, hosts: 3, du
 /** The planted bugs of backups. */
 export const BACKUP_MUTATIONS: readonly Mutation[] = [
   bug('future-slot-stops-backups', 'after a clock was far ahead, a schedule waits for that day', BACKUPS, {
-    find: 'slotMs > latest(clockMs, [last.slotMs])',
+    find: 'slotMs > latest(nowMs, [last.slotMs])',
     replace: 'slotMs > last.slotMs',
   }),
   bug(
@@ -14,12 +14,12 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     'a VM or schedule that was created under a wrong clock gets no backups',
     BACKUPS,
     {
-      find: 'latest(clockMs, [schedule.createdAtMs, vm.createdAtMs])',
+      find: 'latest(nowMs, [schedule.createdAtMs, vm.createdAtMs])',
       replace: 'Math.max(schedule.createdAtMs, vm.createdAtMs)',
     },
   ),
   bug('future-counts-as-fresh', 'a time in the future keeps a backup from being overdue', BACKUPS, {
-    find: 'withoutBackupSinceMs(schedule, vm, judgeMs(state, nowMs))',
+    find: 'withoutBackupSinceMs(schedule, vm, nowMs)',
     replace: 'withoutBackupSinceMs(schedule, vm, Infinity)',
   }),
   bug('overdue-untold', 'the leader reports no overdue backups', BACKUPS, {
@@ -27,7 +27,7 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     replace: 'decisions',
   }),
   bug('backups-ordered-by-clock', 'wall clocks decide which backup is the newest', BACKUPS, {
-    find: 'order: inForce(state, 6) ? order : undefined,',
+    find: 'order: snapshot === undefined ? index : snapshotIndex(snapshot),',
     replace: '',
   }),
   bug('namesake-schedule-prunes', 'a new schedule deletes the backups of a removed one with its name', BACKUPS, {
@@ -58,7 +58,7 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     replace: 'false',
   }),
   bug('good-until-deletion-ends', 'a backup counts as good while it is being deleted', BACKUPS, {
-    find: "if (job.type === 'delete' && inForce(tx.state, 6)) forgetGood(tx, job);",
+    find: "if (job.type === 'delete') forgetGood(tx, job);",
     replace: '',
   }),
   bug('silent-target-blocks-others', 'a host runs one job for all targets', BACKUPS, {

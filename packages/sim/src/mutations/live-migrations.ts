@@ -68,7 +68,7 @@ export const LIVE_MUTATIONS: readonly Mutation[] = [
     replace: '',
   }),
   bug('hardware-upgraded-unasked', 'a VM gets the newest revision when its spec stops naming one', LIVE, {
-    find: 'hardware: spec.source.hardware ?? newestHardware(state)',
+    find: 'hardware: spec.source.hardware ?? NEWEST_HARDWARE',
     replace: 'hardware: NEWEST_HARDWARE',
   }),
 ];

@@ -13,8 +13,8 @@ export const MIRROR_COPY_MUTATIONS: readonly Mutation[] = [
     replace: 'if (!image) return { work };',
   }),
   bug('restore-loses-mirror', 'a restore writes a plain volume into a mirrored pool', COPIES, {
-    find: 'return !created || (origin !== undefined && inForce(state, 7));',
-    replace: 'return !created;',
+    find: '=== undefined) return false;\n  return !created || origin !== undefined;',
+    replace: '=== undefined) return false;\n  return !created;',
   }),
   bug('running-mirror-read-as-idle', 'a mirror is read without QEMU while its guest writes', COPIES, {
     file: 'host/snapshots/reconcile',

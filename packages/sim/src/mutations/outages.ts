@@ -12,8 +12,8 @@ const GRACE = { ...AWAY, workload: 'grace', hosts: 5, budget: 120 } as const;
 /** The planted bugs of rule L2. */
 export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   bug('watchdog-kills', 'the fencing watchdog kills VMs that it could freeze', AWAY, {
-    find: 'isFrozen = freezes(state, vm);',
-    replace: 'isFrozen = false;',
+    find: 'isWatched(vm) ? graceMsOnHost',
+    replace: 'false ? graceMsOnHost',
   }),
   bug('thaw-of-what-is-gone', 'a host thaws a VM that another host has got', AWAY, {
     find: 'if (!isExpected) clearOrphan(pass, found);',
@@ -55,8 +55,8 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     'the fencing watchdog kills guests on mirrors',
     { ...AWAY, workload: 'drbd' },
     {
-      find: 'mirror !== undefined) ? 7 : 6;',
-      replace: 'mirror !== undefined) ? 99 : 6;',
+      find: 'isWatched(vm) ? graceMsOnHost',
+      replace: 'isWatched(vm) && !vm.volumes?.some(({ mirror }) => mirror) ? graceMsOnHost',
     },
   ),
   bug('dead-watchdog-not-backed', 'n3xd leaves the freeze to a fencing watchdog that is dead or late', SINGLE, {
@@ -102,8 +102,8 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     { find: 'if (state.host(hostId)?.shutdownIndex !== undefined) return true;', replace: '' },
   ),
   bug('shutdown-unannounced', 'a host that shuts down relies on its normal lease', SINGLE, {
-    find: "const isShutdown = cause === 'shutdown' &&",
-    replace: 'const isShutdown = false &&',
+    find: "const isShutdown = cause === 'shutdown';",
+    replace: 'const isShutdown = false;',
   }),
   bug(
     'quorum-loss-unprepared',
@@ -121,7 +121,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     'data-host-lost-at-shutdown',
     'a VM loses its place while its host reboots',
     { ...SINGLE, workload: 'replicated' },
-    { find: 'if (awaitsBoot(vm, host)) return true;', replace: '' },
+    { find: 'if (awaitsBoot(vm, host)) continue;', replace: '' },
   ),
   bug(
     'never-alone',
@@ -140,12 +140,12 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
     { find: 'runsAlone || this.#shouldLetExpire(state) ?', replace: "this.#restart.state === 'held' ?" },
   ),
   bug('grace-shortened-at-once', 'a shorter grace counts before the host knows of it', GRACE, {
-    find: 'return isShorter && inForce(state, 6) ?',
-    replace: 'return false ?',
+    find: 'return isShorter ? { formerGraceSeconds: seconds } : {};',
+    replace: 'return {};',
   }),
   bug('grace-skipped-by-evacuation', 'an evacuation takes a VM that runs on in its grace', GRACE, {
-    find: 'inForce(state, 6) ? drain?.isOff === true : drain',
-    replace: 'drain',
+    find: 'isWaived = drain?.isOff === true',
+    replace: "isWaived = drain?.mode === 'evacuate'",
   }),
   bug(
     'grace-within-restart-lease',

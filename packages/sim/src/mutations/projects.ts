@@ -98,6 +98,6 @@ export const PROJECT_MUTATIONS: readonly Mutation[] = [
     'a VM of a full project does not continue from its replica',
     { budget: 100, workload: 'replica-quotas', profile: 'calm', hosts: 5, durationMs: 30_000 },
     { find: 'if (state.host(assignment?.hostId)?.reachable !== true) return undefined;', replace: '' },
-    { find: 'diskMib <= maximum ||', replace: 'diskMib < maximum ||' },
+    { find: 'diskMib <= maximum)', replace: 'diskMib < maximum)' },
   ),
 ];

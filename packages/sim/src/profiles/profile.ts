@@ -236,7 +236,7 @@ export const PROFILES: Readonly<Record<string, Profile>> = {
     driver: STEADY,
     driftPpm: 200,
     agents: 1,
-    upgradesFrom: [2, 2],
+    upgradesFrom: [8, 8],
     faults: { crash: 3, stop: 1, power: 1, partition: 3, isolate: 3, cut: 2, stall: 1, slowDisk: 1 },
   },
   adversary: {

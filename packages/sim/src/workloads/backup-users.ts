@@ -4,7 +4,6 @@
 import type { Random } from '@n3x/core/base/random';
 import { isOwn, newestFirst } from '@n3x/core/machine/backup/stored';
 import type { Command } from '@n3x/core/machine/command';
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isActive, type Manifest } from '@n3x/core/model/backup/backup-job';
 import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
@@ -49,7 +48,7 @@ const save: RequestMaker = ({ state, repository, pick, random }) => {
   // Now and then, a user changes whether the second volume is saved.
   const [, second] = volumes;
   // `inForce(state, 8)` tests whether the cluster has reached command format 8.
-  if (second !== undefined && inForce(state, 8) && random.below(3) === 0)
+  if (second !== undefined && random.below(3) === 0)
     return { type: 'volumeSet', uid: second.uid, changes: { backup: second.protection?.backup === false } };
   if (random.below(4) === 0) return { type: 'backupExport', name };
   return { type: 'backupNow', name, target: repository.name, ...(random.below(4) === 0 ? { full: true } : {}) };
@@ -63,7 +62,7 @@ function restoreAsNew(view: View, volumes: Manifest['volumes'], sourceBackup: St
   const { state, pick, random } = view;
   const name = `back-${random.below(RESTORED_VMS_MAX)}`;
   if (state.vm(name) !== undefined) return { type: 'vmDelete', name };
-  const pools = inForce(state, 7) ? ([...state.hosts()][0]?.settings.pools ?? []) : [];
+  const pools = [...state.hosts()][0]?.settings.pools ?? [];
   const hasMirrors = pools.some(({ mirror }) => mirror !== undefined);
   const volumesWithPools = volumes.map(({ name, sizeMib }) => ({
     name,
@@ -77,7 +76,7 @@ function restoreAsNew(view: View, volumes: Manifest['volumes'], sourceBackup: St
     pick(sourceBackup === undefined ? (['start', 'stay'] as const) : (['start', 'stay', 'test'] as const)) ?? 'start';
   const uid = `b${random.below(2 ** 30)}`;
   // A parked VM has its data on a host, but no assignment.
-  const isParked = after === 'stay' && !hasMirrors && inForce(state, 8);
+  const isParked = after === 'stay' && !hasMirrors;
   const fields = {
     name,
     uid,
@@ -146,8 +145,7 @@ const reschedule: RequestMaker = ({ schedule: name, pick, random }) =>
  * Draws a schedule's settings for copies, verification and test restores. The two schedules may also copy into each
  * other's target.
  */
-function maintenanceSettings({ state, schedule, pick, random }: View) {
-  if (!inForce(state, 7)) return {};
+function maintenanceSettings({ schedule, pick, random }: View) {
   const copyTo = pick(
     schedule === SCHEDULES.vault ? [OFFSITE, OFFSITE, OFFSITE, 'attic'] : ['vault', undefined, undefined],
   );

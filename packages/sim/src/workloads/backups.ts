@@ -7,7 +7,6 @@ import type { Random } from '@n3x/core/base/random';
 import { dueMaintenance, dueTest } from '@n3x/core/machine/backup/maintenance-due';
 import { activeJobs } from '@n3x/core/machine/backup/queue';
 import type { Command } from '@n3x/core/machine/command';
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { BackupChecker } from '../checkers/backups.ts';
 import {
@@ -95,7 +94,7 @@ export class BackupFeature implements WorkloadFeature {
       name: 'backups',
       pauseMs: 300,
       /** Users act only from command format 6 on. */
-      choose: (state, _through, pick) => (inForce(state, 6) ? [this.#request(state, pick) ?? []].flat() : []),
+      choose: (state, _through, pick) => [this.#request(state, pick) ?? []].flat(),
       text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,
     });
     this.#users.start();
@@ -186,7 +185,7 @@ export class BackupFeature implements WorkloadFeature {
    */
   #loseSnapshot(): void {
     const state = this.#state();
-    if (state === undefined || this.#faultsEndedIndex !== undefined || !inForce(state, 8)) return;
+    if (state === undefined || this.#faultsEndedIndex !== undefined) return;
     const jobs = activeJobs(state).filter(({ type }) => type === 'backup');
     const { name = '', hostId = 0, snapshot = '' } = jobs[this.#random.below(Math.max(1, jobs.length))] ?? {};
     const { volumes, loop } = this.#world().hostById(hostId) ?? {};

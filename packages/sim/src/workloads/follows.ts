@@ -6,7 +6,6 @@
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import { nextOf } from '@n3x/core/machine/follow/next';
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Follow, type FollowSettings, isChanging, lastFailure } from '@n3x/core/model/follow/follow';
 import { FollowChecker, isInWindow, WINDOW } from '../checkers/follows.ts';
@@ -174,7 +173,7 @@ export class FollowFeature implements WorkloadFeature {
     const follow = state.table('follow').get(FOLLOW_NAME);
     if (follow === undefined)
       // The setting `rollback` exists since command format 8.
-      return [followCreateCommand(this.#random, pick([undefined, undefined, inForce(state, 8) ? 'all' : undefined]))];
+      return [followCreateCommand(this.#random, pick([undefined, undefined, 'all']))];
     if (this.#stage !== 'load') return this.#helpToFinish(state, follow);
     const roll = this.#random.below(100);
     if (roll < 25) return follow.paused ? [{ type: 'followResume', name: FOLLOW_NAME }] : neededApproval(state, follow);

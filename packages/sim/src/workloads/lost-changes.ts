@@ -5,7 +5,6 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
-import { inForce } from '@n3x/core/machine/in-force';
 import { checkInvariants } from '@n3x/core/machine/invariants';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import { Transaction } from '@n3x/core/machine/state/transaction';
@@ -155,7 +154,7 @@ export class LostChangeFeature implements WorkloadFeature {
    */
   #save(world: World, trace: Trace): void {
     const state = world.leader?.loop?.state;
-    if (state === undefined || !inForce(state, 7)) {
+    if (state === undefined) {
       this.#end();
       return;
     }

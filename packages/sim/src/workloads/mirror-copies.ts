@@ -3,7 +3,6 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
-import { inForce } from '@n3x/core/machine/in-force';
 import { originProblem, snapshotsOf } from '@n3x/core/machine/snapshot/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { HostFacts } from '@n3x/core/model/host/host';
@@ -175,7 +174,7 @@ export class MirrorCopyFeature implements WorkloadFeature {
       choose: (state, _through, pick) => {
         if (this.#isOver) return deleteFailedClones(state);
         // These requests need command format 7.
-        return inForce(state, 7) ? chooseRequests(state, pick, this.#random) : [];
+        return chooseRequests(state, pick, this.#random);
       },
       text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,
     }).start();

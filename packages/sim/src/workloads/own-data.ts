@@ -3,7 +3,6 @@ import type { Random } from '@n3x/core/base/random';
 import { driverVm } from '@n3x/core/host/vm/want';
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { PLACES_SINCE } from '@n3x/core/machine/vm/data-places';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { OwnDataChecker } from '../checkers/own-data.ts';
 import type { Trace } from '../trace/trace.ts';
@@ -127,11 +126,8 @@ export class OwnDataFeature implements WorkloadFeature {
     host.driver.place(name, name, true, `/nix/store/${spec.source.ref}`);
     // An adopted guest cannot fail over, because no fencing watchdog knows its current process.
     const { maxLossSeconds: _, ...rest } = spec;
-    // Under older command formats, the cluster does not know where a guest keeps its data, so the user pins it to its
-    // host.
-    const isPinned = (host.loop?.state.cluster?.commandFormat ?? 0) < PLACES_SINCE;
-    const placement = { ...spec.placement, ...(isPinned && { host: host.name }) };
-    const failover = isPinned ? 'stay' : 'off';
+    const placement = { ...spec.placement };
+    const failover = 'off';
     return { type: 'vmAdopt', ...guest, spec: { ...rest, failover, placement }, hostId: host.id };
   }
 }

@@ -17,13 +17,10 @@ export const SIMULATED_FACTS: HostFacts = {
   fence: { works: true, message: 'the simulated switch' },
 };
 
-/** The first command format in which hosts report what their pools can do. */
-const ABILITIES_SINCE = 5;
-
 /** The facts of a host whose build reads the command formats `formats`. With `snapshots`, it reports its pool. */
 export function factsOf(formats: FormatRange, snapshots?: PoolAbilities['snapshots']): HostFacts {
   const facts: HostFacts = { ...SIMULATED_FACTS, n3xVersion: `0.${formats[1]}.0`, commandFormats: [...formats] };
-  if (snapshots === undefined || formats[1] < ABILITIES_SINCE) return facts;
+  if (snapshots === undefined) return facts;
   // `changes`: the pool knows what has changed since a snapshot without reading the data.
   const can = { backend: 'simulated', snapshots, changes: snapshots === 'instant' };
   return { ...facts, pools: [{ name: DEFAULT_POOL, sizeMib: 1_048_576, can }] };

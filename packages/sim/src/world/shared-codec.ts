@@ -5,7 +5,7 @@
  */
 
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
-import { type FormatRange, supportsFormat } from '@n3x/core/machine/format-range';
+import { type FormatRange, readsEntry } from '@n3x/core/machine/format-range';
 import type { DecodedProposal } from '@n3x/core/machine/proposal-codec';
 import { same } from '@n3x/core/machine/state/difference';
 import { isObjectOrList } from '@n3x/core/machine/state/in-order';
@@ -41,7 +41,7 @@ export class SharedCodec implements StateCodec {
   proposal(bytes: Uint8Array, formats: FormatRange = COMMAND_FORMATS): DecodedProposal {
     const format = bytes[0] ?? 0;
     // Do not cache formats that this build cannot read, because that result depends on the build.
-    if (!supportsFormat(formats, format)) return STATE_CODEC.proposal(bytes, formats);
+    if (!readsEntry(formats, format)) return STATE_CODEC.proposal(bytes, formats);
     let decoded = this.#proposals.get(bytes);
     if (decoded === undefined) {
       decoded = deepFreeze(STATE_CODEC.proposal(bytes, formats));

@@ -9,7 +9,6 @@ import type { LoopInput } from '@n3x/core/loop/input';
 import { DEFAULT_LOOP_OPTIONS, type LoopOptions } from '@n3x/core/loop/options';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { FormatRange } from '@n3x/core/machine/format-range';
-import { PLACES_SINCE } from '@n3x/core/machine/vm/data-places';
 import type { HostFacts } from '@n3x/core/model/host/host';
 import { RESET_SECONDS } from '@n3x/core/model/host/kernel-watchdog';
 import type { PeerAddress } from '@n3x/core/ports/transport';
@@ -106,7 +105,6 @@ export class SimulatedHost implements ObservedHost {
     this.volumes.places = new SimulatedPlaces({
       onEvent: (event) => parts.observer.place?.(this, event),
       contentOf: (uid) => this.volumes.contentOf(uid),
-      readsPlaces: () => this.#formats[1] >= PLACES_SINCE,
     });
     this.driver = new SimulatedDriver(
       ...([timeline, random.fork('driver'), () => this.clock.nowMs, parts.driver] as const),

@@ -20,8 +20,6 @@ export interface PlacesMachine {
   onEvent(event: PlaceEvent): void;
   /** The content of a volume, as a guest sees it. */
   contentOf(uid: string): number;
-  /** Whether its n3xd reads places. Earlier versions only count them. */
-  readsPlaces(): boolean;
 }
 
 /** Whether the guest of this runner mounts a volume. */
@@ -59,15 +57,14 @@ export class SimulatedPlaces {
     const { vcpu, memoryMib } = vm.spec;
     if (installed?.runner === runner) return { evaluated: { ...installed.evaluated, vcpu, memoryMib } };
     const declared = declaredIn(runner);
-    const counted = { vcpu, memoryMib, disks: declared.filter(({ readOnly }) => !readOnly).length };
-    if (!this.#machine.readsPlaces()) return { evaluated: counted };
+    const disks = declared.filter(({ readOnly }) => !readOnly).length;
     // A build that exists is not evaluated again, so it lists places only if it did before.
     const existingBuild = vm.restore ?? (vm.made?.runner === runner ? vm.made : undefined);
     const listed = existingBuild === undefined || existingBuild.evaluated?.places !== undefined ? declared : undefined;
     const files = this.#filesOf(vm.name);
     const places = listed?.map((one): DataPlace => (files.has(one.path) ? { ...one, isOccupied: true } : one));
     const problem = droppedVolumeProblem(vm, places) ?? this.#renameProblem(vm, installed?.evaluated?.places, places);
-    return problem ?? { evaluated: withBlock({ ...counted, ...(places && { places }) }, runner) };
+    return problem ?? { evaluated: withBlock({ vcpu, memoryMib, disks, ...(places && { places }) }, runner) };
   }
 
   /**

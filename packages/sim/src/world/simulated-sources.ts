@@ -3,7 +3,6 @@
  * a reference finds a new version. Two builds are therefore equal only if the cluster has pinned their sources. A pin
  * is a reference together with the version that it resolved to.
  */
-import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
 import type { SourceRefs } from '@n3x/core/model/cluster/sources';
 import type { HostFacts } from '@n3x/core/model/host/host';
 import type { Pin } from '@n3x/core/model/vm/built';
@@ -32,7 +31,7 @@ export class SimulatedSources {
 
   /** The host's facts with its references, if its build knows that field. */
   facts(facts: HostFacts): HostFacts {
-    return facts.commandFormats[1] < SOURCES_SINCE ? facts : { ...facts, sources: this.#refs };
+    return { ...facts, sources: this.#refs };
   }
 
   /** Attaches a daemon to `driver`, and adds sources to its builds and reports. */

@@ -7,7 +7,6 @@ import { N3xError } from '@n3x/core/base/errors';
 import { NONE } from '@n3x/core/base/none';
 import { driverVm } from '@n3x/core/host/vm/want';
 import type { CommandResult } from '@n3x/core/machine/command-result';
-import { inForce } from '@n3x/core/machine/in-force';
 import { isConfined } from '@n3x/core/machine/user/guarded';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import type { Host } from '@n3x/core/model/host/host';
@@ -177,15 +176,12 @@ function adoptedSpec(call: Call<'adoptVm'>, found: z.infer<typeof foundSchema>):
     const message = `${name} is in microvm.autostart, so it would run twice after a failover: ${handOverText(name)}, then adopt it`;
     throw new N3xError('N3X_REFUSED', message, { details: { name } });
   }
-  // From command format 8 on, a VM's data keeps it on its host. Older formats pin the VM instead, unless it may fail
-  // over.
-  const isPinned = isAutostarted || (!inForce(call.stateNow(), 8) && failover !== 'restart');
   const spec = readInput(vmSpecSchema, {
     source: { kind: 'flake', ref: flake, attribute: found.attribute ?? name },
     vcpu,
     memoryMib,
     failover,
-    placement: { requireLabels: {}, ...(isPinned && { host: call.params.name }) },
+    placement: { requireLabels: {}, ...(isAutostarted && { host: call.params.name }) },
   });
   return { spec, power: pid === null ? 'stopped' : 'running' };
 }

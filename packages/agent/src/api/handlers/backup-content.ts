@@ -32,9 +32,6 @@ interface FoundSource extends Source {
   readonly holder?: Host | undefined;
 }
 
-/** The command format of the first n3xd with these routes. */
-const FILES_SINCE = 7;
-
 /** A browser must never show a guest's file as a page of this host. */
 const ATTACHMENT = new Map([
   ['content-type', 'application/octet-stream'],
@@ -82,9 +79,6 @@ async function snapshotSource(call: FileCall, ref: string): Promise<FoundSource>
     const message = `${what} is ${snapshotView(state, snapshot).state}: choose a ready one from \`n3xctl snapshot list ${vm}\``;
     throw new N3xError('N3X_REFUSED', message);
   }
-  // `commandFormats[1]` is the newest format that the host's n3xd knows.
-  if (holder !== undefined && (holder.facts?.commandFormats[1] ?? 0) < FILES_SINCE)
-    throw new N3xError('N3X_VERSION', `host ${holder.name} has ${what}, and its n3xd is too old for this: upgrade it`);
   const spec = state.vm(vm)?.spec;
   return {
     origin: { source: { backup: vm, snapshot: snapshot.id }, vm, atMs: snapshot.atMs },

@@ -10,7 +10,6 @@ import { planCollection as makePlan, type Plan, requestDigest } from '@n3x/core/
 import { outdatedPlanText } from '@n3x/core/machine/collection/collection';
 import { stepsOf } from '@n3x/core/machine/collection/commands';
 import { declarables, findDeclarable, referenceText } from '@n3x/core/machine/collection/members';
-import { inForce } from '@n3x/core/machine/in-force';
 import { same } from '@n3x/core/machine/state/difference';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isOriginalKind } from '@n3x/core/model/collection/collection';
@@ -167,9 +166,9 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
   // caller's rights were checked above.
   for (const step of stepsOf(command)) {
     if (step.type !== 'backupTargetAdd' || call.dryRun !== undefined) continue;
-    const { draft } = await openNewTarget(call, step, {}, inForce(state, 7));
-    // From command format 7, the step also carries the public key for the secrets in that repository.
-    if (inForce(state, 7)) step.draft = draft;
+    const { draft } = await openNewTarget(call, step, {}, true);
+    // The step also carries the public key for the secrets in that repository.
+    step.draft = draft;
   }
   return await call.change(command);
 }
@@ -181,17 +180,13 @@ async function exportObjects(call: Call<'exportObjects'>): Promise<RouteResult<'
     (project === undefined || projectOfObject(call.stateNow(), kind, name) === project) && call.caller.sees(kind, name);
   const all = await call.list(call.query, (state) => {
     if (project !== undefined) knownProject(state, project);
-    return (
-      declarables(state)
-        .filter(({ kind, name }) => isExported(kind, name))
-        // Before command format 6, files can declare only networks, projects, VMs and sets.
-        .filter(({ kind }) => isOriginalKind(kind) || inForce(state, 6))
-        .map((object) => ({
-          collection: object.collection?.name ?? null,
-          object: presentDeclaration(object),
-          ...(object.kind === 'vm' && inForce(state, 6) && { settings: settingsOf(object) }),
-        }))
-    );
+    return declarables(state)
+      .filter(({ kind, name }) => isExported(kind, name))
+      .map((object) => ({
+        collection: object.collection?.name ?? null,
+        object: presentDeclaration(object),
+        ...(object.kind === 'vm' && { settings: settingsOf(object) }),
+      }));
   });
   // An n3xctl of command format 5 knows only those four kinds, so all others go into `more`.
   const { items = [], more = [] } = Object.groupBy(all.items, ({ object }) =>

@@ -5,7 +5,6 @@
 import { type DeviceView, hostDevicesSchema } from '@n3x/core/api/device-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Device, Mapping } from '@n3x/core/model/device/device';
 import type { Caller } from '../../access/caller.ts';
@@ -75,8 +74,6 @@ async function mapDevice(call: Call<'mapDevice'>): Promise<RouteResult<'mapDevic
   const { name, host } = call.params;
   const { projects, replace } = call.body;
   const other = await remoteHost(call, host);
-  if (!inForce(call.stateNow(), 6))
-    throw new N3xError('N3X_VERSION', 'devices need command format 6: finish the upgrade of all hosts first');
   if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'mapDevice'>;
   const mapping = await mappingFor(call);
   const command = {

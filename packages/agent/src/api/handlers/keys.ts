@@ -35,7 +35,7 @@ function clusterAccess(call: AnyCall): ClusterContact {
   const endpoints = servers.flatMap(({ name, facts }) =>
     facts?.api === undefined ? [] : [{ host: name, ...facts.api }],
   );
-  return { id: state.cluster.id, name: state.cluster.name, endpoints, pageUrl: webUiUrl(state, servers) };
+  return { id: state.cluster.id, name: state.cluster.name, endpoints, pageUrl: webUiUrl(servers) };
 }
 
 /**

@@ -7,7 +7,6 @@ import { type Discovered, discoveredSchema } from '@n3x/core/api/netboot-routes'
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
-import { inForce } from '@n3x/core/machine/in-force';
 import { bootServers, installersOf, isDiscovering } from '@n3x/core/machine/netboot/images';
 import { installBlocker } from '@n3x/core/machine/netboot/install';
 import { clusterUse } from '@n3x/core/machine/secret/cluster-uses';
@@ -91,8 +90,6 @@ function findMachine(machines: readonly Discovered[], text: string): Discovered 
 
 /** Returns the boot server with this name, or else any reachable boot server. Throws if there is none. */
 function serverFor(state: ClusterState, name: string): Host {
-  if (!inForce(state, 6))
-    throw new N3xError('N3X_VERSION', 'netboot needs command format 6: finish the upgrade of all hosts first');
   const all = bootServers(state);
   const server = all.find((one) => one.name === name) ?? all.find(({ reachable }) => reachable);
   if (server !== undefined) return server;

@@ -60,7 +60,7 @@ function refuseSameBuild({ name, spec, status }: Vm, next: VmSpec): void {
 async function rollbackVm(call: Call<'rollbackVm'>): Promise<RouteResult<'rollbackVm'>> {
   const vm = call.backend.state()?.vm(call.params.name);
   // If the request names no generation, go back to the last different build that became ready.
-  const to = call.body.to ?? (vm && earlierBuild({ ...vm, revisions: rollbackChoices(call.stateNow(), vm) }));
+  const to = call.body.to ?? (vm && earlierBuild({ ...vm, revisions: rollbackChoices(vm) }));
   const { changed, index } = await call.command({
     type: 'vmRollback',
     name: call.params.name,

@@ -8,7 +8,6 @@ import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import type { Command } from '@n3x/core/machine/command';
-import { inForce } from '@n3x/core/machine/in-force';
 import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
 import { newestReplica } from '@n3x/core/machine/snapshot/replicas';
 import { canRestoreWholeVm } from '@n3x/core/machine/snapshot/restore';
@@ -146,11 +145,11 @@ async function snapshotVm(call: Call<'snapshotVm'>): Promise<RouteResult<'snapsh
  * the rights to stop and start it. Before command format 8 the field is left out, and the refusal for a running VM says
  * how to stop it.
  */
-function restartOf(state: ClusterState, vm: Vm | undefined, isAsked = false): { restart?: true } {
+function restartOf(vm: Vm | undefined, isAsked = false): { restart?: true } {
   // A VM that is stopping for a restore counts as running, because a retry must repeat the command of its first
   // attempt.
   const runs = vm?.power === 'running' || vm?.stoppedForRestore !== undefined;
-  return isAsked && runs && inForce(state, 8) ? { restart: true } : {};
+  return isAsked && runs ? { restart: true } : {};
 }
 
 /** `POST /v1/volumes/:ref/restore` */
@@ -164,7 +163,7 @@ async function restoreVolume(call: Call<'restoreVolume'>): Promise<RouteResult<'
     : findSnapshot(before, caller, body.snapshot, { volume: params.ref }).id;
   // With `as`, the snapshot becomes a new volume of that name, and replaces nothing.
   const as = body.as === undefined ? {} : { as: body.as };
-  const restart = restartOf(before, volumeOf(before, uid)?.vm, body.restart && body.as === undefined);
+  const restart = restartOf(volumeOf(before, uid)?.vm, body.restart && body.as === undefined);
   const result = await call.command({ type: 'volumeRestore', uid, snapshot, ...as, ...restart });
   const state = await call.stateAt(result.index);
   // The value `stops` names a VM that must shut down first. Then nothing has been replaced yet.
@@ -176,9 +175,9 @@ async function restoreVolume(call: Call<'restoreVolume'>): Promise<RouteResult<'
 }
 
 /** The newest finished snapshot that a user took of all volumes that the VM had then. Throws if there is none. */
-function newestFullSnapshot(state: ClusterState, snapshots: readonly Snapshot[], vm: Vm): Snapshot {
+function newestFullSnapshot(snapshots: readonly Snapshot[], vm: Vm): Snapshot {
   const found = snapshots.findLast(
-    (one) => one.purpose === 'user' && one.moment !== undefined && canRestoreWholeVm(state, one, vm),
+    (one) => one.purpose === 'user' && one.moment !== undefined && canRestoreWholeVm(one, vm),
   );
   if (found !== undefined) return found;
   if (vmVolumes(vm).length === 0)
@@ -209,11 +208,11 @@ async function restoreVm(call: Call<'restoreVm'>): Promise<RouteResult<'restoreV
   const vm = knownVm(state, name);
   const vmSnapshots = snapshotsOfVm(state, vm).filter((one) => call.caller.seesIn('snapshot', projectOf(one.vm)));
   const snapshot =
-    ref === undefined ? newestFullSnapshot(state, vmSnapshots, vm) : pickSnapshot(vmSnapshots, ref, { vm: name });
+    ref === undefined ? newestFullSnapshot(vmSnapshots, vm) : pickSnapshot(vmSnapshots, ref, { vm: name });
   const command = { type: 'vmRestore', name, snapshot: snapshot.id, ...(withBuild ? { withBuild } : {}) } as const;
   const { answer } = await replaceVolumes(call, vm, snapshot, {
     ...command,
-    ...restartOf(state, vm, call.body.restart),
+    ...restartOf(vm, call.body.restart),
   });
   const shutdownNotes = stopNotes(call.stateNow().vm(name));
   // With `withBuild`, a VM that is still shutting down gets the snapshot's build later. The notes must describe it as

@@ -1,8 +1,6 @@
 /** The handler that updates the cluster's sources: the revisions of nixpkgs and microvm.nix that VMs are built with. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { SOURCES_SINCE } from '@n3x/core/machine/cluster/sources';
-import { inForce } from '@n3x/core/machine/in-force';
 import { isConfined } from '@n3x/core/machine/user/guarded';
 import type { Call } from '../calls/call.ts';
 
@@ -12,7 +10,7 @@ export async function updateSources(call: Call<'updateSources'>): Promise<RouteR
   const before = state.cluster.sources ?? {};
   // A download takes minutes. If the command will be refused anyway, propose an empty one first, so that the user gets
   // the reason at once. If that is accepted after all, the cluster has changed in between.
-  if (!inForce(state, SOURCES_SINCE) || isConfined(state, call.backend.local().hostId)) {
+  if (isConfined(state, call.backend.local().hostId)) {
     await call.command({ type: 'clusterSourcesSet' });
     throw new N3xError('N3X_CONFLICT', 'the cluster has changed during the request: try again');
   }

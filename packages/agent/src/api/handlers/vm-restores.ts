@@ -28,7 +28,6 @@ import { activeJobs } from '@n3x/core/machine/backup/queue';
 import { takenText } from '@n3x/core/machine/backup/read';
 import { restoreCommand } from '@n3x/core/machine/backup/restore-command';
 import { restoredMachine } from '@n3x/core/machine/backup/restored-vm';
-import { inForce } from '@n3x/core/machine/in-force';
 import { accessMisfit, withPresentAccess } from '@n3x/core/machine/vm/rollback';
 import { allVolumes, isActive, type Manifest } from '@n3x/core/model/backup/backup-job';
 import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
@@ -117,7 +116,7 @@ function deletionProtection(call: RestoreCall, manifest: Manifest, name: string,
   const state = call.stateNow();
   if (manifest.protected !== true || after === 'test' || state.vm(manifest.name) !== undefined) return false;
   const isAllowed = call.caller.allows({ action: 'vm.protect', name, project: projectOf(name) });
-  if (name === manifest.name && isAllowed && inForce(state, 8)) return true;
+  if (name === manifest.name && isAllowed) return true;
   return `${manifest.name} was protected against deletion. To protect it again, run \`n3xctl vm protect ${name}\``;
 }
 
@@ -150,7 +149,7 @@ async function createRestoredVm(
     const because = 'The host would mount a file system from this file';
     call.caller.require({ action: PRIVILEGED, project: projectOf(name), name, because });
   }
-  const isMeasured = inForce(state, 8) && allVolumes(manifest).some(({ dataMib }) => dataMib !== undefined);
+  const isMeasured = allVolumes(manifest).some(({ dataMib }) => dataMib !== undefined);
   const dataMib = isMeasured ? allVolumes(manifest).map((one) => one.dataMib ?? one.sizeMib) : undefined;
   const plan = await planFor(call, wanted, { ...choices, declared, dataMib }, of?.vm === name);
   if (plan.dataMib !== undefined) {

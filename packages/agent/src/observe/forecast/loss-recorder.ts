@@ -8,7 +8,6 @@ import { describeError } from '@n3x/core/base/errors';
 import { forecastHost } from '@n3x/core/forecast/forecast';
 import { compareWithForecast, type Loss, lossesIn, snapshotBefore } from '@n3x/core/forecast/hindsight';
 import type { StateSnapshot } from '@n3x/core/forecast/sandbox';
-import { inForce } from '@n3x/core/machine/in-force';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { SecretsHost } from '../../secrets/secrets-host.ts';
 import { inSlices } from './reader.ts';
@@ -54,7 +53,7 @@ export class LossRecorder {
     for (const loss of lossesIn(state, changes)) {
       const { id, name } = loss.host;
       // Only voters track the loss of another host, and only from command format 5.
-      if (id === hostId || state.host(hostId)?.membership !== 'voter' || !inForce(state, 5)) continue;
+      if (id === hostId || state.host(hostId)?.membership !== 'voter') continue;
       if (this.#recording.has(id) || this.#recording.size >= LOSSES_MAX) continue;
       if (Date.now() - loss.event.atMs > LOSS_AGE_MAX_MS) continue;
       this.#recording.add(id);

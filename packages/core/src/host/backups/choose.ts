@@ -7,7 +7,6 @@ import { dataHostId, isDue } from '../../machine/backup/due.ts';
 import { vmNeedingSnapshot } from '../../machine/backup/lost-snapshot.ts';
 import { isBackoffOver } from '../../machine/backup/retries.ts';
 import { BACKUPS_MAX, isBetweenSlices, isLarge, jobInTheWay } from '../../machine/backup/turns.ts';
-import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
@@ -51,8 +50,7 @@ function dueBackupRequest(
 ): BackupCommand<'backupDue'> | undefined {
   const schedules = [...state.table('backupschedule').all()].filter(({ settings }) => settings.target === target);
   // A recent backup blocks the next one. Before command format 8, any active backup does.
-  const blocksNext = ({ createdAtMs }: BackupJob) =>
-    !inForce(state, 8) || Math.abs(wallMs - createdAtMs) < PREVIOUS_WAIT_MS;
+  const blocksNext = ({ createdAtMs }: BackupJob) => Math.abs(wallMs - createdAtMs) < PREVIOUS_WAIT_MS;
   if (schedules.length === 0 || backups.some(blocksNext)) return undefined;
   // A host runs at most `BACKUPS_MAX` backups per target, and the last of these places never goes to a large (first or
   // full) backup. Each job holds a snapshot, so do not request a backup that would only wait for a free place.

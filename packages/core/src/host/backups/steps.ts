@@ -15,7 +15,6 @@ import { getsCopies, getsOnlyCopies } from '../../machine/backup/maintenance-due
 import { expiredStates, savesState } from '../../machine/backup/saved-states.ts';
 import { expired, isOwn, madeBy, vanished } from '../../machine/backup/stored.ts';
 import { expiredTemplates, templatesFor } from '../../machine/backup/templates.ts';
-import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { BackupJob, Manifest, Replaces } from '../../model/backup/backup-job.ts';
 import type { BackupTarget } from '../../model/backup/backup-target.ts';
@@ -111,11 +110,9 @@ function manifestOf({ state, job }: StartedJob, snapshot: Snapshot | undefined):
 function factsOf({ state, job: { schedule, index, snapshot } }: StartedJob): BackupFacts {
   const scheduleCreatedIndex = state.table('backupschedule').get(schedule)?.createdIndex;
   // Order by the snapshot, because a job may have got its snapshot after later jobs did.
-  const order = snapshot === undefined ? index : snapshotIndex(snapshot);
   return {
     cluster: state.cluster?.name ?? '',
-    // Omit the order before command format 6, because an older build may still make a later backup without one.
-    order: inForce(state, 6) ? order : undefined,
+    order: snapshot === undefined ? index : snapshotIndex(snapshot),
     schedule: schedule ?? null,
     scheduleIndex:
       scheduleCreatedIndex !== undefined && scheduleCreatedIndex < index ? scheduleCreatedIndex : undefined,
@@ -163,7 +160,6 @@ function backupStep(begun: StartedJob, snapshot: Snapshot | undefined): Step {
       facts: factsOf(begun),
       withState,
       ...(templates.length > 0 && { templates }),
-      ...(!inForce(state, 8) && { isForOldHosts: true }),
       ...(job.full || parent === undefined ? {} : { parent }),
     };
   }
@@ -313,7 +309,8 @@ function verifyStep(begun: StartedJob): Step {
       job: name,
       target: targetOf(begun),
       backup,
-      ...(inForce(begun.state, 8) && { after, from: progress?.cursor }),
+      after,
+      from: progress?.cursor,
     };
   const slices = begun.results[0]?.slices;
   if (slices !== undefined && slices.done < slices.total) return { ...succeeded(''), slices };

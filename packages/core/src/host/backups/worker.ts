@@ -2,7 +2,6 @@
 
 import { exchangeOf } from '../../machine/backup/in-place.ts';
 import { activeJobs } from '../../machine/backup/queue.ts';
-import { inForce } from '../../machine/in-force.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
@@ -167,7 +166,7 @@ export class BackupWorker extends Worker<'backups', BackupAction, WholeTurn> {
     const { name, hostId } = job;
     task.end ??= this.#runStep(turn, job, task);
     const { end, bytes } = task;
-    const progress = inForce(turn.state, 8) ? task.pace.at(turn.nowMs) : undefined;
+    const progress = task.pace.at(turn.nowMs);
     if (end === undefined) {
       const isReported = bytes === job.bytes && same(progress ?? job.progress, job.progress);
       if (isReported || turn.nowMs - task.reportedAtMs < PROGRESS_MS) return;

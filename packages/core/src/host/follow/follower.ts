@@ -10,7 +10,6 @@ import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
 import { dueLags, lagsOf } from '../../machine/follow/behind.ts';
 import type { FollowControl } from '../../machine/follow/commands.ts';
 import { isReplaceable, keyProblem, nextOf } from '../../machine/follow/next.ts';
-import { inForce } from '../../machine/in-force.ts';
 import { same } from '../../machine/state/difference.ts';
 import { clip } from '../../machine/state/transaction.ts';
 import { shortCommit } from '../../model/follow/branch.ts';
@@ -21,7 +20,6 @@ import {
   goesBack,
   hasBegun,
   isChanging,
-  UNATTENDED_SINCE,
 } from '../../model/follow/follow.ts';
 import { isWithin, nextOpening } from '../../model/follow/window.ts';
 import type { FetchedHead, FollowAction, FollowOutcome } from '../../ports/follow.ts';
@@ -131,10 +129,9 @@ export class Follower {
    * Returns the step that records a trouble, unless its cause is already stored or was updated too recently. So a Git
    * server that is down for a day costs one log entry.
    */
-  #troubleStep({ state, nowMs }: Now, cause: string, commit?: string): FollowControl | undefined {
+  #troubleStep({ nowMs }: Now, cause: string, commit?: string): FollowControl | undefined {
     const { trouble } = this.follow;
     const message = clip(cause, FOLLOW_TEXT_MAX);
-    if (!inForce(state, UNATTENDED_SINCE)) return trouble === undefined ? { type: 'trouble', message } : undefined;
     const isEarly = nowMs - (this.#firstRunMs ?? nowMs) < backoffDelay((trouble?.changes ?? 0) + 1, NEW_CAUSE_BACKOFF);
     const isRecorded = trouble !== undefined && (isEarly || trouble.message === message);
     return isRecorded ? undefined : { type: 'trouble', message, commit };
@@ -168,7 +165,7 @@ export class Follower {
     if (setback?.retriable === false) return refusal(head, 'refused', setback.message);
     // Clear an earlier trouble now: the fetch works again, and the evaluation may take an hour.
     const isTroubleOver = follow.trouble !== undefined && follow.trouble.commit !== commit;
-    if (isTroubleOver && inForce(now.state, UNATTENDED_SINCE)) return { type: 'trouble' };
+    if (isTroubleOver) return { type: 'trouble' };
     if (keyProblem(now.state, follow, now.wallMs) === undefined)
       this.#beginIfDue(lane, { type: 'plan', follow, commit }, now.nowMs);
     const cause = setback && `commit ${shortCommit(commit)} cannot be planned yet: ${setback.message}`;

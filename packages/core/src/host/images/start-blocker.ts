@@ -1,16 +1,13 @@
 /** Decides whether a VM has the images that it needs on its host. An image counts once the log says that it is there. */
 
 import { poolFor, sourcesOf } from '../../machine/image/places.ts';
-import { imageOf, imageTroubleText, mirroredText, mismatchOf } from '../../machine/image/uses.ts';
-import { inForce } from '../../machine/in-force.ts';
+import { imageOf, imageTroubleText, mismatchOf } from '../../machine/image/uses.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { copyOn, type Image, type ImageCopy, imageNameFor } from '../../model/image/image.ts';
 import { type ImageUse, startImages } from '../../model/image/image-uses.ts';
-import { poolEngine } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { bootOf } from '../../model/vm/vm-source.ts';
-import { DEFAULT_POOL } from '../../model/volume/volume.ts';
 import type { StartBlocker } from '../volumes/start-blocker.ts';
 
 /** Returns the image's id if this host has a complete copy and the image suits this use. */
@@ -75,11 +72,6 @@ function blockerOf(state: ClusterState, vm: Vm, use: ImageUse, hostId: number): 
   const { ref, volume } = use;
   const image = imageOf(state, vm.name, ref);
   const name = imageNameFor(vm.name, ref);
-  const pool = volume?.pool ?? DEFAULT_POOL;
-  // An image can fill a volume in a mirrored pool only from command format 7 (a version of the log's rules).
-  if (volume !== undefined && poolEngine(state.host(hostId), pool) !== undefined && !inForce(state, 7)) {
-    return failed('ImageUnfit', mirroredText(volume.name, pool));
-  }
   if (image === undefined) {
     return volume && failed('ImageMissing', `its image ${name} does not exist: add it with \`n3xctl image create\``);
   }

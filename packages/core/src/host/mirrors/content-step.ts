@@ -4,7 +4,6 @@
  *
  * `known` is what the log says about a mirror, and `found` is what this host has observed.
  */
-import { inForce } from '../../machine/in-force.ts';
 import { awaitsContent, isForMirror } from '../../machine/mirror/awaited.ts';
 import { findMirrored, type Mirrored } from '../../machine/mirror/mirrored.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -46,20 +45,7 @@ function writeStep(state: ClusterState, { volume, vm, place: { hostId } }: Mirro
   }
   const image = vm === undefined ? null : volumeImageOn(state, vm, label, hostId);
   if (image === null) return { work };
-  return image !== undefined && inForce(state, 7) ? { work: { ...work, from: { image } } } : {};
-}
-
-/**
- * Returns the step for a cluster below command format 7 (a version of the log's rules), which lacks `mirrorContent`:
- * write the content, and then report the volume as created.
- */
-function stepBeforeFormat7(state: ClusterState, known: Mirrored, found: ObservedMirror): MirrorStep {
-  const { volume, vm, place } = known;
-  if (vm === undefined) return {};
-  if (!found.isFormatted) return writeStep(state, known);
-  const { name, uid } = vm;
-  const { epoch } = found;
-  return { command: { type: 'volumesCreated', hostId: place.hostId, name, uid, epoch, volumes: [volume.uid] } };
+  return image !== undefined ? { work: { ...work, from: { image } } } : {};
 }
 
 /**
@@ -80,7 +66,6 @@ export function withContent(
   if (found === undefined && mirror.isBegun && place.hostId === hostId) return report(known, 'lost');
   const step = engineStep({ ...known, volume: { ...volume, created: false } });
   if (isNonEmptyStep(step) || !isOpenForAssignedEpoch(known, found, hostId)) return step;
-  if (!inForce(state, 7)) return stepBeforeFormat7(state, known, found);
   if (!mirror.isBegun) return report(known, 'begun');
   return found.isFormatted ? report(known, 'whole') : writeStep(state, known);
 }

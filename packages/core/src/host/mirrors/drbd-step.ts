@@ -10,7 +10,6 @@
  * docs/internals/decisions/mirrors.md explains why these rules lose no acknowledged write.
  */
 
-import { inForce } from '../../machine/in-force.ts';
 import { incomingEpoch, type Mirrored } from '../../machine/mirror/mirrored.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -35,12 +34,12 @@ interface Resource extends Mirrored {
  * Returns this host's DRBD configuration, or undefined while it is incomplete. Comparing images needs command format 8
  * (a version of the log's rules).
  */
-function setupOf(state: ClusterState, { members, drbd }: Mirror, hostId: number): DrbdSetup | undefined {
+function setupOf({ members, drbd }: Mirror, hostId: number): DrbdSetup | undefined {
   const node = members.findIndex((one) => one.hostId === hostId);
   const address = members[node]?.address;
   const peerAddress = members[1 - node]?.address;
   if (drbd === undefined || address === undefined || peerAddress === undefined) return undefined;
-  return { ...drbd, node, address, peerAddress, ...(inForce(state, 8) && { compares: true }) };
+  return { ...drbd, node, address, peerAddress, compares: true };
 }
 
 /** Returns the last epoch for which, according to the log, this host has opened the mirror, or 0. */
@@ -194,7 +193,7 @@ export function drbdStep(
   hostId: number,
   failures: number,
 ): MirrorStep {
-  const setup = setupOf(state, known.mirror, hostId);
+  const setup = setupOf(known.mirror, hostId);
   if (setup === undefined) return { problem: 'one of its hosts has no IP address for DRBD: set network.storage' };
   const setUp = { type: 'setUp', setup } as const;
   if (found === undefined) return stepWithoutImage(known, hostId, setUp);

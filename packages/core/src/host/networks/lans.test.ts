@@ -2,7 +2,6 @@ import t from 'tap';
 import { whyMacPrivileged, whyPrivileged } from '../../access/privileged.ts';
 import { assert } from '../../base/assert.ts';
 import { networkFiles } from '../../guest/network.ts';
-import { newerFields } from '../../machine/fields-since.ts';
 import { misfits } from '../../machine/placement/fit.ts';
 import { describeMisfit } from '../../machine/placement/fit-text.ts';
 import { SampleCluster, sampleFacts, sampleSettings, sampleSpec } from '../../machine/sample.ts';
@@ -136,9 +135,6 @@ t.test("a port of the cluster's address has one VM, and is none of n3x", async (
   t.match(update('ha', spec(HOME, 444)), { changed: true });
   t.match(cluster.create('web', spec(USER, 443)), { changed: true });
   t.match(update('ha', spec(HOME, 443)), refused(/VM web has it/));
-  t.match(newerFields(5, { type: 'vmUpdate', name: 'web', spec: spec(USER, 443), rebuild: false }), [
-    { before: 'refuse' },
-  ]);
 });
 
 t.test('the bridge needs an approval, and a MAC or a port of the cluster needs more', async (t) => {

@@ -129,8 +129,8 @@ function volumesToTake(input: SnapshotInput, snapshot: Snapshot): VolumeToTake[]
  * Whether a view is enough, because the snapshot's own host does not need it once it has been read. The replica of a
  * stopped VM must be durable, because it is never taken again.
  */
-function mayStayView(state: ClusterState, { purpose, of }: Snapshot): boolean {
-  return inForce(state, 8) && (purpose === 'backup' || (purpose === 'replica' && of?.stopped !== true));
+function mayStayView({ purpose, of }: Snapshot): boolean {
+  return purpose === 'backup' || (purpose === 'replica' && of?.stopped !== true);
 }
 
 /**
@@ -189,7 +189,7 @@ function addTakeStep(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSt
       ...(vm === undefined ? {} : { vm }),
       ...(quiesce && { quiesce }),
       ...(shouldRun && { shouldRun }),
-      ...(mayStayView(state, snapshot) && { mayStayView: true }),
+      ...(mayStayView(snapshot) && { mayStayView: true }),
       ...(late.length > 0 && { late }),
     });
   }
@@ -200,7 +200,7 @@ function addTakeStep(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSt
  * Undefined if there is nothing new.
  */
 function fetchReport(
-  { state, observed, trouble }: SnapshotInput,
+  { observed, trouble }: SnapshotInput,
   { id, parts }: Snapshot,
   target: SnapshotTarget,
 ): { readonly problem: string; readonly isFull?: true; readonly percent?: number } | undefined {
@@ -209,13 +209,13 @@ function fetchReport(
   if (copiedBytes > (failed?.copiedBytes ?? 0)) {
     const mib = parts.reduce((sum, { sizeMib }) => sum + sizeMib, 0);
     const percent = PERCENT_STEP * Math.floor((100 * copiedBytes) / MIB / mib / PERCENT_STEP);
-    const isNews = inForce(state, 8) && mib >= LONG_COPY_MIB && percent > (target.copiedPercent ?? 0) && percent < 99;
+    const isNews = mib >= LONG_COPY_MIB && percent > (target.copiedPercent ?? 0) && percent < 99;
     if (isNews) return { problem: '', percent };
     return target.problem === undefined ? undefined : { problem: '' };
   }
   if (failed === undefined || failed.attempts < ATTEMPTS_BEFORE_REPORT) return undefined;
   const problem = failureText(failed.failure);
-  const isFull = failed.failure.reason === DISK_FULL && inForce(state, 6);
+  const isFull = failed.failure.reason === DISK_FULL;
   if (problem === target.problem && isFull === (target.fullSinceMs !== undefined)) return undefined;
   return isFull ? { problem, isFull } : { problem };
 }
@@ -238,7 +238,7 @@ function fetchAction(input: SnapshotInput, snapshot: Snapshot): SnapshotAction |
     };
   });
   // Before format 8, no `compareMs` is set, because an older n3xd could not read the resulting replica.
-  const vm = snapshot.purpose === 'replica' && inForce(state, 8) ? volumesOf(state, snapshot)[0]?.vm : undefined;
+  const vm = snapshot.purpose === 'replica' ? volumesOf(state, snapshot)[0]?.vm : undefined;
   const plan = vm && replicaPlan(state, vm);
   return {
     type: 'fetch',

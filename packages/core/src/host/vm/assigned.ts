@@ -4,7 +4,6 @@
  */
 
 import { firstFew } from '../../base/first-few.ts';
-import { inForce } from '../../machine/in-force.ts';
 import { same } from '../../machine/state/difference.ts';
 import { asRecorded } from '../../machine/vm/vouching.ts';
 import { isLeaving, moveOf } from '../../model/move/move.ts';
@@ -171,7 +170,7 @@ function withOrder(pass: Pass, vm: Vm, found: ObservedVm | undefined, step: Step
 /** Stops a VM that is deleted or leaves this host, removes its files, and reports when nothing is left. */
 function stopAndRemove(pass: Pass, vm: Vm, { epoch }: Assignment, found: ObservedVm | undefined): void {
   const { input, result } = pass;
-  const { state, hostId, backoff, nowMs } = input;
+  const { hostId, backoff, nowMs } = input;
   const due = stepToGone(found, stopSecondsOf(vm, found), backoff, nowMs, vm);
   if (due === undefined) {
     const move = vm.deleting ? undefined : moveOf(vm);
@@ -184,7 +183,7 @@ function stopAndRemove(pass: Pass, vm: Vm, { epoch }: Assignment, found: Observe
   const step = withOrder(pass, vm, found, withSparing(input, vm, found, due));
   reportStatus(pass, vm, step.seen);
   // Only the VM's files record a kill, so they stay until the state has it.
-  const isKillUnreported = found?.killed !== undefined && inForce(state, 6) && !same(found.killed, vm.status.killed);
+  const isKillUnreported = found?.killed !== undefined && !same(found.killed, vm.status.killed);
   if (step.action === undefined || (isKillUnreported && step.action.type === 'remove')) return;
   result.actions.push(step.action);
 }
@@ -214,7 +213,7 @@ function convergeOnSpec(pass: Pass, vm: Vm, assignment: Assignment, found: Obser
   }
   step = withClaims(state, vm, found, step);
   step = withOrder(pass, vm, found, withSparing(input, vm, found, withUnreadableVolume(pass, vm, step)));
-  const inUse = found?.process === undefined ? portsInUse(state, vm, assignment, backoff) : undefined;
+  const inUse = found?.process === undefined ? portsInUse(vm, assignment, backoff) : undefined;
   if (inUse !== undefined) result.ports.push(inUse);
   // The log may wait for this host to confirm that failover is turned on or off, or that the VM has stopped for a
   // restore.

@@ -1,6 +1,5 @@
 /** Chooses the guest's CPU for each start, and blocks the start while the host cannot provide that CPU. */
 
-import { inForce } from '../../machine/in-force.ts';
 import { bootStateOn } from '../../machine/move/boot-state.ts';
 import { isMovable } from '../../machine/move/obstacles.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -22,11 +21,7 @@ export interface CpuHost {
 }
 
 function processorOf({ state, hostId, facts }: CpuHost): Processor | undefined {
-  const own = (facts ?? state.host(hostId)?.facts)?.processor;
-  if (own === undefined || inForce(state, 7)) return own;
-  // Before command format 7 (a version of the log's rules), use only the fields that an older n3xd knows, so that it
-  // can reproduce the guest's CPU.
-  return { id: own.id, models: own.models, flags: own.flags };
+  return (facts ?? state.host(hostId)?.facts)?.processor;
 }
 
 /** Why a VM must not start here now. */
@@ -61,7 +56,7 @@ export function withCpu(host: CpuHost, vm: Vm, action: DriverAction): DriverActi
   const here = processorOf(host);
   if (action.type !== 'start' || here === undefined) return action;
   const booted = action.bootState ? receivedBootState(action.bootState, vm, here) : bootStateOn(host.state, vm, here);
-  return { ...action, cpu: { booted, here }, ...(isMovable(host.state, vm) && { bootState: booted }) };
+  return { ...action, cpu: { booted, here }, ...(isMovable(vm) && { bootState: booted }) };
 }
 
 /** Returns the boot state to report for a running guest. If it records no CPU, this host's features are added. */

@@ -6,7 +6,6 @@
  * The changes are `unsure` while the guest has an unknown volume that the host cannot read.
  */
 
-import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isLostIndex } from '../../model/cluster/cluster.ts';
 import { isLeaving } from '../../model/move/move.ts';
@@ -29,7 +28,7 @@ function problemOf({ input, lost }: Pass, vm: Vm): string | undefined {
   const changes = lost.get(vm.uid);
   if (changes === undefined) return volumesDifferProblem(vm);
   const host = input.state.host(input.hostId)?.name ?? '';
-  const upgradeHint = inForce(input.state, 7) ? '' : '. That needs this version of n3xd on all hosts';
+  const upgradeHint = '';
   if (changes !== 'unsure')
     return changes.volumes && foundVolumesText(vm, { host, volumes: changes.volumes }) + upgradeHint;
   if (input.volumes.observed === null) return undefined;
@@ -77,7 +76,7 @@ export function isKeptForLostChanges(pass: Pass, guest: ObservedVm): boolean {
   const vm = ownerOf(state, guest);
   if (vm === undefined) return false;
   if (vm.assignment?.hostId === hostId) return heldForLostChanges(pass, vm, guest) !== undefined;
-  if (vm.power === 'stopped' || vm.deleting || guest.frozen === true || !inForce(state, 7)) return false;
+  if (vm.power === 'stopped' || vm.deleting || guest.frozen === true) return false;
   if (!isLostIndex(state.cluster, guest.managed?.epoch ?? 0)) return false;
   if (vm.foundVolumes !== undefined)
     return vm.foundVolumes.host === state.host(hostId)?.name && !mayRunOnRecordedHost(state, vm);

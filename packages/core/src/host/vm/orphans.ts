@@ -2,7 +2,6 @@
  * The rules for orphans: microVMs on this host that the state does not expect here. They are stopped and removed,
  * unless they may still be needed.
  */
-import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isBackHome } from '../../machine/volume/volumes.ts';
 import { isLostIndex } from '../../model/cluster/cluster.ts';
@@ -45,7 +44,7 @@ export function reconcileObserved(pass: Pass, found: ObservedVm): void {
   const vm = state.vm(found.name);
   const isExpected = vm !== undefined && isExpectedOn(vm, hostId);
   if (!isExpected) clearOrphan(pass, found);
-  if (vm === undefined || vm.uid !== found.managed?.uid || !inForce(state, 3)) return;
+  if (vm === undefined || vm.uid !== found.managed?.uid) return;
   const host = state.host(hostId);
   if (host !== undefined && isBackHome(state, vm, host)) {
     pass.result.dataFound.push({ type: 'vmDataFound', hostId, name: vm.name, uid: vm.uid });

@@ -1,7 +1,5 @@
 /** Tells the cluster when other programs use host ports that it chose for a VM. */
 import type { Command } from '../../machine/command.ts';
-import { inForce } from '../../machine/in-force.ts';
-import type { ClusterState } from '../../machine/state/state.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { PORT_IN_USE } from '../../ports/driver.ts';
 import { type BackoffView, purposeOf } from './backoff.ts';
@@ -15,13 +13,12 @@ export type VmPortsInUse = Extract<Command, { type: 'vmPortsInUse' }>;
  * then only the user can solve it. The report needs command format 3 (a version of the log's rules).
  */
 export function portsInUse(
-  state: ClusterState,
   vm: Vm,
   { hostId, epoch }: NonNullable<Vm['assignment']>,
   backoff: BackoffView,
 ): VmPortsInUse | undefined {
   const { name, uid, spec, allocation } = vm;
-  if (!inForce(state, 3) || vm.power !== 'running' || vm.moving !== undefined || spec.source.kind !== 'inline') return;
+  if (vm.power !== 'running' || vm.moving !== undefined || spec.source.kind !== 'inline') return;
   const start = { type: 'start', vm: driverVm(vm, epoch), restarts: vm.restarts } as const;
   const failure = backoff.attempt(name, 'start', purposeOf(start))?.failure;
   if (failure?.reason !== PORT_IN_USE) return;

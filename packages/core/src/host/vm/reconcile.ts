@@ -12,7 +12,6 @@
  * The rules for one VM are in `want.ts`, and the memory of attempts is in `backoff.ts`.
  */
 
-import { inForce } from '../../machine/in-force.ts';
 import { reconcileAssigned } from './assigned.ts';
 import { reportGuestsCompared } from './awaited-hosts.ts';
 import { reconcileIncoming } from './incoming.ts';
@@ -28,8 +27,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   for (const vm of state.vmsMovingTo(hostId)) reconcileIncoming(pass, vm);
   for (const found of observed) reconcileObserved(pass, found);
   // Report the changes that a recovery has lost, once the host is sure of them and the cluster has command format 7.
-  for (const changes of pass.lost.values())
-    if (changes !== 'unsure' && inForce(state, 7)) pass.result.dataFound.push(changes);
+  for (const changes of pass.lost.values()) if (changes !== 'unsure') pass.result.dataFound.push(changes);
   reportGuestsCompared(pass);
   pass.result.unwanted.push(...unwantedBuilds(state, hostId, inFlight));
   return pass.result;

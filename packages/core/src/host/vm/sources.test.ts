@@ -1,5 +1,4 @@
 import t from 'tap';
-import { writtenIn } from '../../machine/fields-since.ts';
 import { sampleSpec } from '../../machine/sample.ts';
 import type { SetStep } from '../../machine/set/commands.ts';
 import type { Pin, SourceRole } from '../../model/vm/built.ts';
@@ -175,13 +174,14 @@ t.test("a rebuild reads the host's directory again", async (t) => {
   t.equal(host.versions(), 'v2 v1');
 });
 
-t.test('pins from before format 6 keep their VM on its sources', async (t) => {
+t.test('stored pins without roles keep their VM on its sources', async (t) => {
   const host = new Builder();
   host.run('web', WITH_MODULE);
   host.settle();
   const { uid, assignment, status } = host.vm();
-  const report = { name: 'web', uid, epoch: assignment?.epoch ?? 0, status };
-  host.cluster.apply(writtenIn(5, { type: 'vmReport', hostId: 1, reports: [report] }));
+  const built = status.built && { ...status.built, pins: status.built.pins.map(({ role: _, ...rest }) => rest) };
+  const report = { name: 'web', uid, epoch: assignment?.epoch ?? 0, status: { ...status, built } };
+  host.cluster.apply({ type: 'vmReport', hostId: 1, reports: [report] });
   t.notOk(host.vm().status.built?.pins.some(({ role }) => role !== undefined));
   host.moveOn('v2');
   host.update(sampleSpec({ source: { kind: 'inline' } }), false);
@@ -205,12 +205,12 @@ t.test('all members of a set get the same sources, whenever they are created', a
   t.equal(host.member(1, 'update', 3), 'v2 v2 v3');
 });
 
-t.test('a set from before format 6 keeps its sources, also if a member without a build is updated first', async (t) => {
+t.test('a stored set without pins keeps its sources, also if a member without a build is updated first', async (t) => {
   const host = new Builder();
   const { cluster } = host;
   host.createSet(WITH_MODULE);
   host.member(0, 'create', 1);
-  // Earlier formats recorded no pins for a set.
+  // Early releases recorded no pins for a set.
   const set = cluster.state.table('vmset').get('app');
   for (const revision of set?.revisions ?? []) delete revision.pins;
   host.moveOn('v2');
@@ -347,7 +347,7 @@ t.test('only the confined host itself goes back to a runner that it has named', 
   t.same([restore, made, claimed?.runner], [undefined, undefined, runner]);
 });
 
-t.test('pins from before format 6 stay vouched for when a confined host adds their roles', async (t) => {
+t.test('stored pins without roles stay vouched for when a confined host adds their roles', async (t) => {
   const host = new Agent();
   host.run();
   host.settle();

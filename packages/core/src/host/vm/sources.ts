@@ -7,8 +7,7 @@
  * what is missing and proposes it, and then builds from whatever the log says.
  */
 import type { ClusterCommand } from '../../machine/cluster/commands.ts';
-import { revisionOfMember, revisionPins, SOURCES_SINCE } from '../../machine/cluster/sources.ts';
-import { inForce } from '../../machine/in-force.ts';
+import { revisionOfMember, revisionPins } from '../../machine/cluster/sources.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isConfined } from '../../machine/user/guarded.ts';
 import { isVouched } from '../../machine/vm/vouching.ts';
@@ -44,7 +43,7 @@ export function withSources(
   original: DriverAction,
 ): DriverAction | SourcesCommand | undefined {
   const { state, hostId, configured } = builder;
-  if (original.type !== 'build' || !inForce(state, SOURCES_SINCE)) return original;
+  if (original.type !== 'build') return original;
   const vouched = { ...original, vm: vouchedVm(state, hostId, vm, original.vm) };
   // `made` is the result of this build on another host, which already fixes the sources.
   if (original.vm.made !== undefined) return vouched;

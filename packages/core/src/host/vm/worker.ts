@@ -4,15 +4,15 @@
  */
 
 import type { LeaseState } from '../../lease/host-lease.ts';
-import { factsInForce } from '../../machine/mirror/awaited.ts';
+import { withRelayMark } from '../../machine/relay-mark.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
-import { freezes } from '../../machine/vm/failover.ts';
 import { graceMsOnHost } from '../../machine/vm/grace.ts';
 import type { ClusterSources } from '../../model/cluster/sources.ts';
 import type { HostFacts } from '../../model/host/host.ts';
 import { streamOf } from '../../model/move/move.ts';
 import type { Vm } from '../../model/vm/vm.ts';
+import { isWatched } from '../../model/vm/vm.ts';
 import type { DriverVm } from '../../ports/driver.ts';
 import { CANCELLED, type DriverAction, type DriverOutcome, type ObservedVm } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
@@ -286,8 +286,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const leftovers = this.#leftovers(observed) ?? host.facts?.others;
     const unmanaged = observed === null ? host.facts?.unmanaged : unmanagedGuests(observed);
     const { commandFormat } = state.cluster;
-    const measured = this.#hostInfo.facts.pools && this.#volumes.poolFacts(this.#hostInfo.facts.pools, host, wallMs);
-    const pools = measured?.map((pool) => factsInForce(state, pool));
+    const pools = this.#hostInfo.facts.pools && this.#volumes.poolFacts(this.#hostInfo.facts.pools, host, wallMs);
     const hasLooked = observed !== null && this.#volumes.observed !== null;
     const lostInRecovery = hasLooked
       ? unrecordedOn({ state, hostId: host.id, observed, volumes: this.#volumes })
@@ -319,7 +318,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
         ...(listeners && { listeners }),
       }),
     };
-    const info = { ...this.#hostInfo, facts };
+    const info = { ...this.#hostInfo, facts: withRelayMark(state, facts) };
     const report = selfReport(host, info, commandFormat);
     if (report === undefined) this.#lastReportInputs = reportInputs;
     else this.host.offer('hostReport', report);
@@ -358,12 +357,11 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const vms: Watched[] = [];
     const stopping = this.#stopping();
     const add = (vm: Vm, epoch: number | undefined): void => {
-      const isFrozen = freezes(state, vm);
       if (epoch !== undefined)
         vms.push({
           vm,
           epoch,
-          graceMs: isFrozen ? graceMsOnHost(state, vm) : undefined,
+          graceMs: isWatched(vm) ? graceMsOnHost(state, vm) : undefined,
           stopLimit: stopLimitOf(vm, stopping?.get(vm.uid)),
         });
     };

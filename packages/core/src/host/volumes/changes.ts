@@ -1,6 +1,5 @@
 /** Plans the actions that restore and grow the volumes of a host, and the reports about them. Pure. */
 
-import { inForce } from '../../machine/in-force.ts';
 import { isForMirror } from '../../machine/mirror/awaited.ts';
 import { snapshotsOf } from '../../machine/snapshot/find.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -95,7 +94,7 @@ function addGrowStep(
   // A recovery has lost the entry that grew the volume, so report the real size. With the old size in the state,
   // backups would be truncated.
   if (has > volume.sizeMib && volume.mirror === undefined && isBeforeRecovery(state, createdIndexOf(uid))) {
-    if (inForce(state, 5)) reports.push({ type: 'volumeGrown', hostId, uid, sizeMib: has });
+    reports.push({ type: 'volumeGrown', hostId, uid, sizeMib: has });
     return;
   }
   if (has < volume.sizeMib && hasSmallerPending(state, volume)) return;

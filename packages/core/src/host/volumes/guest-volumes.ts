@@ -3,7 +3,6 @@
  * the cluster has lost. The two also differ in ordinary work, for example between a restore and the next start. So a
  * difference counts only with proof of such a loss. Pure.
  */
-import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { VolumeCommand } from '../../machine/volume/commands.ts';
 import { foundInUseProblem } from '../../machine/volume/differing.ts';
@@ -129,7 +128,7 @@ function lostChangesOf(host: HostDisks, vm: Vm, guest: Guest): LostChanges | und
   if (!isReported && guest.volumes?.some(({ uid }) => isUnrecorded(state, uid) && isUnread(uid))) return 'unsure';
   // A higher generation or restart count on the host proves a loss only if the report makes the state catch up with it.
   // That needs the assigned host, and command format 7 (a version of the log's rules).
-  const catchesUp = vm.assignment?.hostId === hostId && inForce(state, 7);
+  const catchesUp = vm.assignment?.hostId === hostId;
   const isAhead = Math.max(builtGeneration, startedGeneration) > vm.generation || restarts > vm.restarts;
   const used = existingVolumesOf(host, vm, guest);
   const isDifferent = volumesDiffer(host, vm, guest, used, catchesUp && startedGeneration > vm.generation);

@@ -14,7 +14,6 @@
  */
 
 import type { Command } from '../../machine/command.ts';
-import { inForce } from '../../machine/in-force.ts';
 import { isForMirror } from '../../machine/mirror/awaited.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
@@ -229,7 +228,7 @@ function reportRemoved(
 function* newlyMissing(input: VolumeInput): Generator<Report> {
   const { state, hostId, copies, failed = [] } = input;
   const host = state.host(hostId);
-  if (host === undefined || !inForce(state, 7)) return;
+  if (host === undefined) return;
   for (const vm of state.vmsOnHost(hostId)) {
     if (vm.status.phase !== 'stopped' && vm.status.phase !== 'failed') continue;
     for (const { uid, pool, created, origin, mirror, missing } of vmVolumes(vm)) {

@@ -1,12 +1,8 @@
 /** Which hosts use a relay and not the leader. It follows from the state, so hosts at the same index agree. */
 
-import { supportsFormat } from '../../machine/format-range.ts';
-import { inForce } from '../../machine/in-force.ts';
+import { knowsRelays } from '../../machine/relay-mark.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { ConfState, NodeId } from '../../raft/types.ts';
-
-/** The first command format whose builds know relays. */
-const RELAYS_SINCE = 6;
 
 /** Who uses relays, and who serves as one. Both fields are empty in a small cluster. */
 export interface Topology {
@@ -21,12 +17,11 @@ export const DIRECT: Topology = { relayed: new Set(), relays: [] };
 
 /** Computes the topology. `directHosts` is the option of that name in `LoopOptions`. */
 export function topologyOf(state: ClusterState, conf: ConfState, directHosts: number): Topology {
-  if (state.hostCount <= directHosts || !inForce(state, RELAYS_SINCE)) return DIRECT;
+  if (state.hostCount <= directHosts) return DIRECT;
   const relayed = new Set<NodeId>();
   const relays: NodeId[] = [];
   for (const { id, settings, facts, membership } of state.hosts()) {
-    // A host that was away during an upgrade may still have the older build.
-    if (facts === undefined || !supportsFormat(facts.commandFormats, RELAYS_SINCE)) continue;
+    if (facts === undefined || !knowsRelays(state, facts)) continue;
     // `membership` is the host's place in the Raft configuration. An agent that still votes must talk to the leader
     // itself.
     if (settings.role !== 'agent') {

@@ -6,7 +6,6 @@
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Snapshot } from '../../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { dataHostId, OVERDUE_HOURS, selects } from './due.ts';
 import { activeJobs } from './queue.ts';
@@ -18,7 +17,7 @@ export function snapshotsInUse(state: ClusterState, jobs = activeJobs(state)): S
     // `saved` is the VM as it was at the request. `good` is its last good backup in each target. Bases count as in use
     // from command format 6 on.
     const good = state.vm(saved?.name)?.backups?.good.find((one) => one.target === target);
-    return inForce(state, 6) ? [snapshot, good?.base] : [snapshot];
+    return [snapshot, good?.base];
   });
   return new Set(ids);
 }
@@ -39,7 +38,7 @@ export function idleBases(state: ClusterState, vm: Vm, ending: BackupJob): Snaps
  * base counts because the user's own timer may ask for a backup every day. Before format 6, always true.
  */
 function expectsAnotherBackup(state: ClusterState, vm: Vm, target: string, ageMs: number): boolean {
-  if (!inForce(state, 6) || Math.abs(ageMs) <= OVERDUE_HOURS * 3_600_000) return true;
+  if (Math.abs(ageMs) <= OVERDUE_HOURS * 3_600_000) return true;
   return [...state.table('backupschedule').all()].some((one) => one.settings.target === target && selects(one, vm));
 }
 

@@ -45,7 +45,7 @@ const name = vmNameSchema;
 const job = vmNameSchema;
 const target = nameSchema;
 const bytes = z.int().min(0);
-const progress = since(8, 'omit', progressSchema.optional());
+const progress = progressSchema.optional();
 /** Identifies one backup, and the VM that it was taken from. */
 const storedBackup = z.strictObject({ target, backup: backupIdSchema, vm: vmNameSchema });
 
@@ -64,33 +64,33 @@ const restore = z.strictObject({
   /**
    * The volumes that serve images and shares of the guest's own configuration. They come after the volumes of the spec.
    */
-  declared: since(8, 'refuse', z.array(declaredVolumeSchema).max(VOLUMES_MAX).optional()),
+  declared: z.array(declaredVolumeSchema).max(VOLUMES_MAX).optional(),
   /** What happens once the VM has its data: it starts, stays stopped, or boots as a test and is then deleted. */
   after: z.enum(['start', 'stay', 'test']),
-  stateVersion: since(6, 'omit', stateVersionSchema.optional()),
+  stateVersion: stateVersionSchema.optional(),
   /** The revision of the VM's virtual hardware. Default: the first revision. */
   hardware: hardwareRevisionSchema.optional(),
   /** Only for an image-based VM. */
-  identity: since(6, 'refuse', bootIdentitySchema.optional()),
+  identity: bootIdentitySchema.optional(),
   /** `spec` has the real sizes of the volumes. The VM's spec gets these, from before they grew. */
-  specSizes: since(6, 'omit', z.array(volumeSizeSchema).max(VOLUMES_MAX).optional()),
+  specSizes: z.array(volumeSizeSchema).max(VOLUMES_MAX).optional(),
   /**
    * MiB of data in each volume. Set if the data fits into the host's pools, but the full sizes of the volumes do not.
    */
-  dataMib: since(8, 'refuse', z.array(z.int().min(0)).max(VOLUMES_MAX).optional()),
+  dataMib: z.array(z.int().min(0)).max(VOLUMES_MAX).optional(),
   /** The host gets only the volumes, because it cannot run the VM. */
-  dataOnly: since(6, 'refuse', optionalTrue),
+  dataOnly: optionalTrue,
   /** Messages about the settings that the restore had to remove from the spec. */
-  leftOut: since(6, 'omit', leftOutSchema.optional()),
+  leftOut: leftOutSchema.optional(),
   /** The volumes that the backup lacks. They begin empty, and stay out of backups. */
-  excluded: since(8, 'refuse', z.array(nameSchema).max(VOLUMES_MAX).optional()),
-  annotations: since(8, 'omit', annotationsSchema.optional()),
+  excluded: z.array(nameSchema).max(VOLUMES_MAX).optional(),
+  annotations: annotationsSchema.optional(),
   /** The VM that was saved. */
   copyOf: since(9, 'omit', copyOfSchema.optional()),
   /** The VM is protected against deletion once it has its data. */
-  protect: since(8, 'omit', optionalTrue),
+  protect: optionalTrue,
   /** The schedules whose retention applies to the backups of the original VM. */
-  schedules: since(8, 'omit', z.array(vmNameSchema).max(SCHEDULES_MAX).optional()),
+  schedules: z.array(vmNameSchema).max(SCHEDULES_MAX).optional(),
 });
 
 /** New keys of a target, which a server has tried on its repository. */
@@ -116,19 +116,15 @@ export const BACKUP_COMMANDS = [
     name: target,
     settings: loggedSettingsSchema,
     /** What the host has read from the repository. A retry does not read it again. */
-    draft: since(
-      7,
-      'omit',
-      z
-        .strictObject({
-          recipient: recipientSchema.optional(),
-          /** Its secret is from a `backupKeysStore`. */
-          keys: since(9, 'refuse', targetKeysSchema.optional()),
-          /** The secret from which those keys were taken over. */
-          replaces: since(9, 'refuse', targetSecretNameSchema.optional()),
-        })
-        .optional(),
-    ),
+    draft: z
+      .strictObject({
+        recipient: recipientSchema.optional(),
+        /** Its secret is from a `backupKeysStore`. */
+        keys: since(9, 'refuse', targetKeysSchema.optional()),
+        /** The secret from which those keys were taken over. */
+        replaces: since(9, 'refuse', targetSecretNameSchema.optional()),
+      })
+      .optional(),
   }),
   /** Stores the keys of a target that is about to be added, so that no repository exists before its key does. */
   z.strictObject({ type: z.literal('backupKeysStore'), target, value: targetSecretSchema }),
@@ -194,7 +190,7 @@ export const BACKUP_COMMANDS = [
    * The host begins a job. Refused while the job must wait for other jobs. Ignored unless the job has been started
    * exactly `starts` times.
    */
-  z.strictObject({ type: z.literal('backupStart'), hostId, job, starts: since(6, 'omit', z.int().min(0).optional()) }),
+  z.strictObject({ type: z.literal('backupStart'), hostId, job, starts: z.int().min(0).optional() }),
   z.strictObject({ type: z.literal('backupProgress'), hostId, job, bytes, progress }),
   /** The VM of a test has its data, and starts. */
   z.strictObject({ type: z.literal('backupBoot'), hostId, job }),
@@ -214,37 +210,29 @@ export const BACKUP_COMMANDS = [
     message: z.string().max(512),
     isUntidy: optionalTrue,
     /** The command is ignored unless the job is running, and has been started this many times. */
-    starts: since(8, 'omit', z.int().min(1).optional()),
+    starts: z.int().min(1).optional(),
     /** The failure may be transient, so another attempt is worthwhile. */
-    isPassing: since(8, 'omit', optionalTrue),
-    isTargetFull: since(8, 'omit', optionalTrue),
+    isPassing: optionalTrue,
+    isTargetFull: optionalTrue,
     /** A check reads a repository in parts, called slices. Set if it has read one slice, and has more to read. */
-    slices: since(8, 'refuse', slicesSchema.optional()),
+    slices: slicesSchema.optional(),
     progress,
     /** How long the job took, by the host's monotonic clock. */
-    tookMs: since(7, 'omit', z.int().min(0).optional()),
+    tookMs: z.int().min(0).optional(),
     /** The result of storing the cluster's state in the target. */
-    state: since(7, 'omit', stateResultSchema.optional()),
+    state: stateResultSchema.optional(),
     /** The templates that the job has stored or found in its target. */
-    templates: since(
-      8,
-      'omit',
-      z
-        .array(z.strictObject({ image: imageIdSchema, backup: backupIdSchema }))
-        .max(TEMPLATES_MAX)
-        .optional(),
-    ),
-    isPoolFull: since(6, 'omit', optionalTrue),
-    isUnreadable: since(6, 'omit', optionalTrue),
+    templates: z
+      .array(z.strictObject({ image: imageIdSchema, backup: backupIdSchema }))
+      .max(TEMPLATES_MAX)
+      .optional(),
+    isPoolFull: optionalTrue,
+    isUnreadable: optionalTrue,
     /** The last good backups that a prune has not found. */
-    vanished: since(
-      6,
-      'omit',
-      z
-        .array(storedBackup.omit({ target: true }))
-        .max(VANISHED_MAX)
-        .optional(),
-    ),
+    vanished: z
+      .array(storedBackup.omit({ target: true }))
+      .max(VANISHED_MAX)
+      .optional(),
     made: z.strictObject({ id: backupIdSchema, atMs: z.number(), isBase: z.boolean() }).optional(),
   }),
   /**
@@ -253,8 +241,8 @@ export const BACKUP_COMMANDS = [
    */
   z.strictObject({
     type: z.literal('backupSweep'),
-    lost: since(6, 'omit', z.array(hostId).max(4096).optional()),
-    gone: since(8, 'omit', z.array(hostId).max(4096).optional()),
+    lost: z.array(hostId).max(4096).optional(),
+    gone: z.array(hostId).max(4096).optional(),
   }),
   /** The leader gives a backup job a new snapshot in place of a lost one. Ignored unless a renewal is due. */
   z.strictObject({ type: z.literal('backupRenew'), job }),

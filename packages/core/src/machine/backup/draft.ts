@@ -23,7 +23,6 @@ import { CLAIMS_SINCE } from '../claim/collisions.ts';
 import { whyUnusable } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
-import { OLD_HOSTS_TEXT } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
 import { draftAddresses } from '../network/address-allocation.ts';
 import { claimProblem, portClaims } from '../network/cluster-ports.ts';
@@ -280,7 +279,7 @@ function placeDeclaredVolumes(state: ClusterState, host: Host, choices: RestoreC
 function mirrorRefusal(state: ClusterState, spec: VmSpec, host: Host): string | undefined {
   const volumes = volumeSpecs(spec).map(({ pool = DEFAULT_POOL, sizeMib }) => ({ pool, sizeMib }));
   const mirrored = volumes.find(({ pool }) => poolEngine(host, pool) !== undefined);
-  const why = mirrored && (inForce(state, 7) ? peerProblem(state, host, volumes) : OLD_HOSTS_TEXT);
+  const why = mirrored && peerProblem(state, host, volumes);
   return why && `nothing can be restored into the mirrored pool ${mirrored?.pool}: ${why}, or choose another --pool`;
 }
 

@@ -11,7 +11,6 @@ import { isLeaving, streamOf } from '../../model/move/move.ts';
 import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { isHostBound } from '../../model/volume/vm-data.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { changingPool } from '../volume/volume-of.ts';
 import { activeJobs } from './queue.ts';
@@ -67,14 +66,6 @@ export function latest(nowMs: number, times: readonly number[]): number {
 }
 
 /**
- * Returns the time against which stored times are judged to be in the future. Before command format 6 it is infinite,
- * so that none is.
- */
-function judgeMs(state: ClusterState, nowMs: number): number {
-  return inForce(state, 6) ? nowMs : Number.POSITIVE_INFINITY;
-}
-
-/**
  * Whether a VM exists only to test a backup. A backup of such a VM would be kept for ever, as the last backup of a
  * deleted VM.
  */
@@ -97,18 +88,16 @@ function isBeingSaved(state: ClusterState, { uid }: Vm, target: string): boolean
 export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slotMs: number, nowMs: number): boolean {
   if (isPaused(state.cluster)) return false;
   // Skip a VM that is being renamed or moved. Its snapshot would be refused, and that would count as a failed backup.
-  if (isRenaming(vm) || streamOf(vm) !== undefined || isArriving(vm) || (isLeaving(vm) && inForce(state, 6)))
-    return false;
+  if (isRenaming(vm) || streamOf(vm) !== undefined || isArriving(vm) || isLeaving(vm)) return false;
   if (changingPool(state, vm) !== undefined) return false;
-  const clockMs = judgeMs(state, nowMs);
-  if (slotMs < latest(clockMs, [schedule.createdAtMs, vm.createdAtMs]) || !selects(schedule, vm)) return false;
-  if (isUnderTest(state, vm) && inForce(state, 7)) return false;
+  if (slotMs < latest(nowMs, [schedule.createdAtMs, vm.createdAtMs]) || !selects(schedule, vm)) return false;
+  if (isUnderTest(state, vm)) return false;
   const last = scheduleProgressOf(vm, schedule.name);
-  const isIdle = (): boolean => !inForce(state, 8) || !isBeingSaved(state, vm, schedule.settings.target);
+  const isIdle = (): boolean => !isBeingSaved(state, vm, schedule.settings.target);
   // A later scheduled time needs a new backup. The same time needs one only as the retry of a failed attempt.
-  if (slotMs !== last.slotMs) return slotMs > latest(clockMs, [last.slotMs]) && isIdle();
+  if (slotMs !== last.slotMs) return slotMs > latest(nowMs, [last.slotMs]) && isIdle();
   const hasFailed = (last.goodAtMs ?? 0) < last.triedAtMs;
-  return hasFailed && last.tries < TRIES_MAX && nowMs - latest(clockMs, [last.triedAtMs]) >= RETRY_MS && isIdle();
+  return hasFailed && last.tries < TRIES_MAX && nowMs - latest(nowMs, [last.triedAtMs]) >= RETRY_MS && isIdle();
 }
 
 /**
@@ -119,9 +108,9 @@ export function withoutBackupSinceMs(schedule: BackupSchedule, vm: Vm, nowMs: nu
 }
 
 /** Whether a VM's backup is overdue, and no event has said so yet. */
-export function isNewlyOverdue(state: ClusterState, schedule: BackupSchedule, vm: Vm, nowMs: number): boolean {
+export function isNewlyOverdue(schedule: BackupSchedule, vm: Vm, nowMs: number): boolean {
   if (!selects(schedule, vm) || scheduleProgressOf(vm, schedule.name).overdue === true) return false;
-  return nowMs - withoutBackupSinceMs(schedule, vm, judgeMs(state, nowMs)) > OVERDUE_HOURS * 3_600_000;
+  return nowMs - withoutBackupSinceMs(schedule, vm, nowMs) > OVERDUE_HOURS * 3_600_000;
 }
 
 /**
@@ -138,19 +127,15 @@ export interface SilentHosts {
  * because the VM must run again.
  */
 export function waitsForHost(state: ClusterState, job: BackupJob, { gone = [] }: SilentHosts): boolean {
-  if (!inForce(state, 8) || state.host(job.hostId) === undefined || gone.includes(job.hostId)) return false;
+  if (state.host(job.hostId) === undefined || gone.includes(job.hostId)) return false;
   return (job.type === 'backup' || job.type === 'restore') && job.starts > 0 && job.replaces?.hasStopped !== true;
 }
 
-/**
- * Jobs that must end or pause, because their host has left the cluster or has long been unreachable. Before format 6,
- * the wall clock `nowMs` decides.
- */
-export function abandonedJobs(state: ClusterState, nowMs: number, silent: SilentHosts): BackupJob[] {
+/** Jobs that must end or pause, because their host has left the cluster or has long been unreachable. */
+export function abandonedJobs(state: ClusterState, silent: SilentHosts): BackupJob[] {
   return activeJobs(state).filter((job) => {
     const host = state.host(job.hostId);
     if (host === undefined || host.reachable) return host === undefined;
-    if (!inForce(state, 6)) return nowMs - host.reachableSinceMs > ABANDONED_MS;
     // A job that already waits for its lost host needs no further change.
     return silent.lost?.includes(host.id) === true && (job.state === 'running' || !waitsForHost(state, job, silent));
   });

@@ -21,8 +21,7 @@ import {
   type VmVolume,
   volumeUid,
 } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
-import { OLD_HOSTS_TEXT, withoutVolumes } from '../mirror/awaited.ts';
+import { withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import { detachNewerRounds } from '../snapshot/failover.ts';
@@ -86,14 +85,13 @@ export function emptiedVolumes(
 }
 
 /** Why a VM cannot take these volumes on any host. */
-function volumesProblem(state: ClusterState, vm: Vm, saved: readonly SavedVolume[]): string | undefined {
+function volumesProblem(vm: Vm, saved: readonly SavedVolume[]): string | undefined {
   if (!saved.some((one) => sameNamedVolume(vm, one) !== undefined)) return 'the backup has none of its volumes';
   for (const one of saved) {
     const old = sameNamedVolume(vm, one);
     if (old === undefined) continue;
-    const { fsType, mirror, madeAs } = old;
+    const { fsType, madeAs } = old;
     if (fsType !== one.fsType) return `its volume ${one.name} has ${fsType}, but had ${one.fsType} in the backup`;
-    if (mirror !== undefined && !inForce(state, 7)) return `its volume ${one.name} is mirrored, and ${OLD_HOSTS_TEXT}`;
     // A guest that n3x builds mounts its volumes by label (`madeAs`, or else the name), so the labels must match. This
     // does not concern image-based VMs or declared volumes.
     if ((bootOf(vm.spec.source) ?? old.declared) === undefined && (madeAs ?? one.name) !== (one.madeAs ?? one.name))
@@ -157,9 +155,7 @@ export function inPlaceProblem(
   );
   if (unsaved !== undefined) return `${lostVolumeText(state, vm, unsaved)}, and repeat this`;
   const misfit =
-    volumesProblem(state, vm, saved) ??
-    placeProblem(state, vm, saved, host.id) ??
-    mirrorProblem(state, vm, saved, host);
+    volumesProblem(vm, saved) ?? placeProblem(state, vm, saved, host.id) ?? mirrorProblem(state, vm, saved, host);
   if (misfit !== undefined) return `${misfit}. With --as, the backup becomes another VM`;
   const keepsData = vmVolumes(vm).some((one) => one.created && one.place?.hostId === host.id && !isLost(state, one));
   const needed = roomInPlace(vm, saved, host).filter(({ sizeMib }) => sizeMib > 0);
@@ -266,7 +262,7 @@ export function exchangeOf(state: ClusterState, { hostId }: BackupJob, replaces:
     if (pool !== stored.pool || sizeMib > stored.sizeMib) return `volume ${name} has changed meanwhile: try again`;
     volumes.push(renamedVolume(stored, name));
   }
-  const problem = volumesProblem(state, vm, volumes) ?? placeProblem(state, vm, volumes, hostId);
+  const problem = volumesProblem(vm, volumes) ?? placeProblem(state, vm, volumes, hostId);
   if (problem !== undefined) return `VM ${vm.name} has changed meanwhile, and now ${problem}`;
   return { vm, volumes, next: nextStep(state, vm, volumes) };
 }

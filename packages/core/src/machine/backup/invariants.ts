@@ -2,7 +2,6 @@
 import { isActive } from '../../model/backup/backup-job.ts';
 import { targetsOf } from '../../model/backup/backup-schedule.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
-import { inForce } from '../in-force.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import { BACKUPS_MAX, isReader, RESTORES_MAX } from './turns.ts';
@@ -25,19 +24,12 @@ export function checkBackups(state: ClusterState, found: string[]): void {
   const running = jobs.filter((job) => job.state === 'running');
   for (const { name, target = '', source = target } of jobs)
     if (!(targets.get(target) && targets.get(source))) found.push(`job ${name} has no target`);
-  const allowsParallelJobs = inForce(state, 8);
   for (const job of running) {
     const others = running.filter(({ name, target }) => name !== job.name && target === job.target);
-    const competingJobs = others.filter(
-      ({ hostId, type }) => hostId === job.hostId && (type === job.type || !allowsParallelJobs),
-    );
-    if (
-      competingJobs.length >=
-      (allowsParallelJobs ? Math.max(BACKUPS_MAX, job.type === 'restore' ? RESTORES_MAX : 0) : 1)
-    )
+    const competingJobs = others.filter(({ hostId, type }) => hostId === job.hostId && type === job.type);
+    if (competingJobs.length >= Math.max(BACKUPS_MAX, job.type === 'restore' ? RESTORES_MAX : 0))
       found.push(`${job.host} runs ${job.name} and ${competingJobs.length} more`);
-    const intruder =
-      job.type === 'prune' ? others.find((other) => !(allowsParallelJobs && isReader(other))) : undefined;
+    const intruder = job.type === 'prune' ? others.find((other) => !isReader(other)) : undefined;
     if (intruder !== undefined) found.push(`${intruder.name} runs during ${job.name}`);
   }
 }

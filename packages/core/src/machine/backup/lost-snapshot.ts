@@ -8,7 +8,6 @@ import { isArriving } from '../../model/move/live.ts';
 import { isLeaving, streamOf } from '../../model/move/move.ts';
 import { canRead, isPending } from '../../model/snapshot/snapshot.ts';
 import { isRenaming, type Vm } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { changingPool } from '../volume/volume-of.ts';
 import { dataHostId } from './due.ts';
@@ -23,8 +22,7 @@ export const RENEWALS_MAX = 10;
  */
 export function vmNeedingSnapshot(state: ClusterState, job: BackupJob): Vm | undefined {
   const { type, saved, hostId, retries: { snapshots = 0 } = {} } = job;
-  if (type !== 'backup' || job.snapshot === undefined || snapshots >= RENEWALS_MAX || !inForce(state, 8))
-    return undefined;
+  if (type !== 'backup' || job.snapshot === undefined || snapshots >= RENEWALS_MAX) return undefined;
   const vm = state.vm(saved?.name);
   if (vm === undefined || vm.uid !== saved?.uid || vm.deleting) return undefined;
   const snapshot = state.table('snapshot').get(job.snapshot);

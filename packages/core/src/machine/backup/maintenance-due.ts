@@ -4,12 +4,10 @@
  * in the future counts as long ago, so a wrong clock causes an extra job but never prevents one.
  */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
-import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Attempts, MaintenanceTask } from '../../model/backup/backup-maintenance.ts';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
-import { inForce } from '../in-force.ts';
 import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { dataHostId, isUnderTest, latest, selects } from './due.ts';
@@ -105,17 +103,6 @@ export function dueTest(state: ClusterState, schedule: BackupSchedule, nowMs: nu
   });
   if (due === undefined) return undefined;
   return activeJobs(state).some(({ type, target }) => type === 'test' && target === settings.target) ? undefined : due;
-}
-
-/**
- * Returns the scheduled checks that block a restore from their target. They are cancelled, and start again later. From
- * command format 8 on, there are none.
- */
-export function displacedChecks(state: ClusterState): BackupJob[] {
-  if (inForce(state, 8)) return [];
-  const jobs = activeJobs(state);
-  const needed = new Set(jobs.filter(({ type }) => type === 'restore').map(({ target }) => target));
-  return jobs.filter(({ type, schedule, target }) => type === 'verify' && schedule !== undefined && needed.has(target));
 }
 
 /** Whether a schedule copies to this target. */

@@ -4,7 +4,6 @@ import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Attempts, MaintenanceTask } from '../../model/backup/backup-maintenance.ts';
 import { type BackupSchedule, targetsOf } from '../../model/backup/backup-schedule.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import type { BackupCommand } from './commands.ts';
 import { selects } from './due.ts';
@@ -46,7 +45,7 @@ export function noteScheduledBackup(tx: Transaction, schedule: BackupSchedule, j
   // `agingIndex` is the index of the schedule's first good backup job. A deleted VM without a backup since then keeps
   // all its backups.
   const agingIndex = Math.min(job.index, schedule.agingIndex ?? job.index);
-  if (!inForce(tx.state, 7) || (agingIndex === schedule.agingIndex && schedule.settings.copyTo === undefined)) return;
+  if (agingIndex === schedule.agingIndex && schedule.settings.copyTo === undefined) return;
   const followUps = schedule.followUps?.map((one) => (one.type === 'copy' ? markBehind(tx, one, slotMs) : one));
   tx.put({ ...schedule, agingIndex, ...(followUps && { followUps }) });
 }

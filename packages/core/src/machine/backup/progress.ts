@@ -12,7 +12,6 @@ import { shortId } from '../../model/backup/vm-backups.ts';
 import { withRoom } from '../../model/placement/reservation.ts';
 import { hasViewed } from '../../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
@@ -23,7 +22,6 @@ import type { BackupCommand } from './commands.ts';
 import { abandonedJobs, waitsForHost } from './due.ts';
 import { endInPlace, exchangeOf, exchangeVolumes, keptText } from './in-place.ts';
 import { vmNeedingSnapshot } from './lost-snapshot.ts';
-import { displacedChecks } from './maintenance-due.ts';
 import { noteMaintenance, noteScheduledBackup } from './maintenance-record.ts';
 import { addPrune, markUntidy, takeUntidyFlag } from './prunes.ts';
 import { activeJobs } from './queue.ts';
@@ -72,7 +70,7 @@ function endBackup(tx: Transaction, job: BackupJob, target: string, { ok, messag
   }
   const { good, ...rest } = withFailure(tx, found, target);
   const base = made.isBase && job.snapshot !== undefined ? { base: job.snapshot } : {};
-  const savedGeneration = inForce(tx.state, 7) && isAsSaved(tx, job, found) && { generation: found.generation };
+  const savedGeneration = isAsSaved(tx, job, found) && { generation: found.generation };
   const excluded = job.saved?.excluded && { excluded: job.saved.excluded.map(({ name }) => name) };
   const vm = putBackups(tx, found, {
     good: [
@@ -174,8 +172,7 @@ export function dropSnapshots(tx: Transaction): number {
 function dropBases(tx: Transaction, job: BackupJob, { isPoolFull }: Outcome): boolean {
   const vm = vmOf(tx, job);
   const hasFailed = tx.state.table('snapshot').get(job.snapshot)?.failure !== undefined;
-  const idle =
-    vm !== undefined && (hasFailed || isPoolFull) && inForce(tx.state, 6) ? idleBases(tx.state, vm, job) : [];
+  const idle = vm !== undefined && (hasFailed || isPoolFull) ? idleBases(tx.state, vm, job) : [];
   // A snapshot that was taken as a temporary view of the volumes uses no space once the view has ended.
   const bases = idle.filter((base) => !hasViewed(base, base.hostId));
   for (const base of bases) tx.delete(base);
@@ -209,8 +206,8 @@ function mayLeaveData({ type, starts }: BackupJob): boolean {
 /** Fails a job without a report from its host. */
 export function giveUp(tx: Transaction, job: BackupJob, message: string): void {
   endJob(tx, job, { ok: false, message });
-  if (job.type === 'backup' && job.starts > 0 && inForce(tx.state, 8)) keepUnfinished(tx, job);
-  else if (inForce(tx.state, 6) && mayLeaveData(job)) markUntidy(tx, job.target, job.hostId);
+  if (job.type === 'backup' && job.starts > 0) keepUnfinished(tx, job);
+  else if (mayLeaveData(job)) markUntidy(tx, job.target, job.hostId);
 }
 
 /** Cancels the job of a maintenance task, so that it counts as neither a pass nor a failure for any schedule. */
@@ -221,7 +218,7 @@ export function cancelMaintenance(tx: Transaction, { schedule: _, ...job }: Back
 /** Returns the job as it is at the start of a new attempt. Undefined if n3xd has stopped too often during the job. */
 function beginAttempt(tx: Transaction, { paused: _, ...job }: BackupJob): BackupJob | undefined {
   // Without retries, every earlier start means that n3xd has stopped during the job.
-  if (!isRetried(tx.state, job)) return job.starts >= RESTARTS_MAX ? undefined : job;
+  if (!isRetried(job)) return job.starts >= RESTARTS_MAX ? undefined : job;
   if (job.state === 'waiting' && job.retries === undefined) return resumeSlices(tx, job);
   const { isUnreadable, ...before } = retriesOf(job);
   // A job that starts while it is still running was interrupted by a stop of n3xd.
@@ -247,7 +244,7 @@ export function applyBackupStart(tx: Transaction, command: BackupCommand<'backup
     return done();
   }
   // From now on the backup may be gone, however the job ends.
-  if (job.type === 'delete' && inForce(tx.state, 6)) forgetGood(tx, job);
+  if (job.type === 'delete') forgetGood(tx, job);
   tx.put({ ...(job.type === 'prune' ? takeUntidyFlag(tx, next) : next), state: 'running', starts: job.starts + 1 });
   return done();
 }
@@ -291,7 +288,7 @@ export function applyBackupExchange(tx: Transaction, command: BackupCommand<'bac
  */
 function requeue(tx: Transaction, job: BackupJob, end: BackupCommand<'backupEnd'>): boolean {
   const { ok, slices, isUnreadable } = end;
-  if (!isRetried(tx.state, job)) return false;
+  if (!isRetried(job)) return false;
   if (ok) {
     const { retries: _, ...rest } = job;
     if (slices !== undefined) tx.put({ ...rest, state: 'waiting', slices });
@@ -314,7 +311,7 @@ function settleLeftoverData(tx: Transaction, job: BackupJob, end: BackupCommand<
   const hasDroppedForSpace = end.isTargetFull === true && dropUnfinished(tx, target);
   if (type !== 'backup') return (!end.ok || (type === 'copy' && job.starts > 1)) && mayLeaveData(job);
   if (end.ok) return dropUnfinished(tx, target, saved?.uid ?? '') || end.isUntidy === true;
-  if (!inForce(tx.state, 8) || end.isTargetFull) return hasDroppedForSpace || end.isUntidy === true;
+  if (end.isTargetFull) return hasDroppedForSpace || end.isUntidy === true;
   if (end.isUntidy) keepUnfinished(tx, job);
   return false;
 }
@@ -340,7 +337,7 @@ export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEn
   // Damaged data needs a repair, which may change any slice. So the next check starts from the beginning.
   if (command.isUnreadable) forgetSlices(tx, target);
   const isUntidy = settleLeftoverData(tx, job, command);
-  const isMarked = isUntidy && inForce(tx.state, 6);
+  const isMarked = isUntidy;
   if (isMarked) markUntidy(tx, target, type === 'prune' ? undefined : hostId);
   const mayHaveOld = command.ok && (job.schedule !== undefined || isUntidy);
   if (type === 'backup' && (mayHaveOld || isMarked)) addPrune(tx, target, hostId);
@@ -367,7 +364,7 @@ export function applyBackupCancel(tx: Transaction, { job: name }: BackupCommand<
  * nothing needs.
  */
 export function applyBackupSweep(tx: Transaction, silent: BackupCommand<'backupSweep'>): Verdict {
-  const jobs = abandonedJobs(tx.state, tx.atMs, silent);
+  const jobs = abandonedJobs(tx.state, silent);
   for (const job of jobs) {
     const message = `the cluster has lost host ${job.host}`;
     if (waitsForHost(tx.state, job, silent)) pause(tx, job, message);
@@ -375,9 +372,7 @@ export function applyBackupSweep(tx: Transaction, silent: BackupCommand<'backupS
   }
   const stale = staleUnfinished(tx.state, tx.atMs);
   for (const { target, uid } of stale) dropUnfinished(tx, target, uid);
-  const checks = displacedChecks(tx.state);
-  for (const job of checks) cancelMaintenance(tx, job, 'it was interrupted for a restore, and starts again afterwards');
-  return jobs.length + stale.length + checks.length + dropSnapshots(tx) > 0 ? done() : unchanged();
+  return jobs.length + stale.length + dropSnapshots(tx) > 0 ? done() : unchanged();
 }
 
 /** Applies `backupTidy`: queues a prune of an untidy target. */

@@ -2,7 +2,6 @@
 
 import type { BackupFailure, Scheduled, VmBackups } from '../../model/backup/vm-backups.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 
 const NONE: VmBackups = { good: [], schedules: [] };
@@ -56,7 +55,7 @@ export function withFailure(tx: Transaction, vm: Vm, target: string, message?: s
   const { good, schedules } = backupsOf(vm);
   const added = message === undefined ? [] : [{ target, atMs: tx.atMs, message }];
   const [failure, ...otherFailures] = [...added, ...failuresOf(vm).filter((one) => one.target !== target)];
-  const hasOthers = otherFailures.length > 0 && inForce(tx.state, 6);
+  const hasOthers = otherFailures.length > 0;
   return { good, schedules, ...(failure && { failure }), ...(hasOthers && { otherFailures }) };
 }
 

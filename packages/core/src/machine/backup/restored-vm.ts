@@ -109,7 +109,7 @@ export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'bac
     ...(stateVersion === undefined ? {} : { stateVersion }),
     ...(identity && { identity }),
     ...(vm.hardware && { hardware: command.hardware ?? FIRST_HARDWARE }),
-    ...(of !== undefined && inForce(tx.state, 6) ? { restoredFrom: of.backup } : {}),
+    ...(of !== undefined ? { restoredFrom: of.backup } : {}),
     ...(copyOf && { copyOf: firstOriginal(tx.state, copyOf, vm.name) }),
     ...(after === 'test' && inForce(tx.state, CLAIMS_SINCE) && { isolated: true as const }),
   });

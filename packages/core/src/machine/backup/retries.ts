@@ -4,8 +4,6 @@
  */
 import { type BackoffLimits, backoffDelay } from '../../base/backoff.ts';
 import type { BackupJob, Retries } from '../../model/backup/backup-job.ts';
-import { inForce } from '../in-force.ts';
-import type { ClusterState } from '../state/state.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 
 /** The delays after failures in a row. */
@@ -26,8 +24,8 @@ const NONE: Retries = { failures: 0, restarts: 0, snapshots: 0, bytes: 0, percen
  * Whether jobs of this type are retried. Copies and prunes are queued again as new jobs instead. The client of an
  * export or import does not reconnect.
  */
-export function isRetried(state: ClusterState, { type }: BackupJob): boolean {
-  return inForce(state, 8) && (type === 'backup' || type === 'restore' || type === 'test' || type === 'verify');
+export function isRetried({ type }: BackupJob): boolean {
+  return type === 'backup' || type === 'restore' || type === 'test' || type === 'verify';
 }
 
 /**

@@ -64,7 +64,7 @@ export function capture(
   quiesce: boolean | undefined,
 ): Captured | Verdict {
   const { name, uid, stateVersion, identity } = vm;
-  const spec = inForce(tx.state, 8) ? withPresentPools(vm) : vm.spec;
+  const spec = withPresentPools(vm);
   const reason = unsavableReason(vm);
   if (reason !== undefined) return no(ERROR_CODES.refused, `VM ${name} ${reason}`, { name });
   const runningJob = activeJobs(tx.state).find((job) => job.saved?.uid === uid && job.target === asked.target);
@@ -94,12 +94,12 @@ export function capture(
     ...(stateVersion === undefined ? {} : { stateVersion }),
     ...(identity && { identity }),
     ...(vm.hardware && { hardware: vm.hardware }),
-    ...(otherDisks > 0 && inForce(tx.state, 7) && { otherDisks }),
+    ...(otherDisks > 0 && { otherDisks }),
     ...(declared.length > 0 && { declared }),
-    ...(protections.length > 0 && inForce(tx.state, 6) && { protections }),
+    ...(protections.length > 0 && { protections }),
     ...(excluded.length > 0 && { excluded }),
-    ...(vm.annotations && inForce(tx.state, 8) && { annotations: vm.annotations }),
-    ...(vm.protected && inForce(tx.state, 8) && { protected: vm.protected }),
+    ...(vm.annotations && { annotations: vm.annotations }),
+    ...(vm.protected && { protected: vm.protected }),
   };
   if (volumes.length === 0) return { host, saved };
   const subject = { vm, ...(excluded.length > 0 && { volumes }) };
@@ -149,7 +149,7 @@ export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDu
   const last = scheduleProgressOf(found, schedule.name);
   const tries = last.slotMs === slotMs ? last.tries + 1 : 1;
   // After a clock was set back, the last good backup must not look like the result of this try.
-  const good = inForce(tx.state, 6) && (last.goodAtMs ?? 0) >= tx.atMs ? { goodAtMs: tx.atMs - 1 } : {};
+  const good = (last.goodAtMs ?? 0) >= tx.atMs ? { goodAtMs: tx.atMs - 1 } : {};
   const vm = putScheduled(tx, found, { ...last, ...good, slotMs, tries, triedAtMs: tx.atMs });
   const { target, quiesce } = schedule.settings;
   const verdict = save(tx, vm, { type: 'backup', target, schedule: schedule.name }, quiesce);
@@ -162,8 +162,7 @@ export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDu
 export function applyBackupOverdue(tx: Transaction, command: BackupCommand<'backupOverdue'>): Verdict {
   const vm = tx.state.vm(command.name);
   const schedule = tx.state.table('backupschedule').get(command.schedule);
-  if (vm === undefined || schedule === undefined || !isNewlyOverdue(tx.state, schedule, vm, tx.atMs))
-    return unchanged();
+  if (vm === undefined || schedule === undefined || !isNewlyOverdue(schedule, vm, tx.atMs)) return unchanged();
   putScheduled(tx, vm, { ...scheduleProgressOf(vm, schedule.name), overdue: true });
   const isAhead = (scheduleProgressOf(vm, schedule.name).goodAtMs ?? schedule.createdAtMs) > tx.atMs;
   const message = isAhead

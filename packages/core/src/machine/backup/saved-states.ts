@@ -8,7 +8,6 @@ import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Listing, SavedState } from '../../model/backup/stored-backup.ts';
 import { shortId } from '../../model/backup/vm-backups.ts';
 import { retained } from '../../model/snapshot/retention.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import type { BackupCommand } from './commands.ts';
@@ -22,7 +21,6 @@ const NAMED_MAX = 10;
 
 /** Whether a backup job stores the cluster's state after its VM. */
 export function savesState(state: ClusterState, { target = '', schedule, vm = '', createdAtMs }: BackupJob): boolean {
-  if (!inForce(state, 7)) return false;
   const last = state.table('backuptarget').get(target)?.state;
   if (schedule === undefined || last === undefined || last.failure !== undefined) return true;
   const hasEarlierBackup = state.vm(vm)?.backups?.good.some((one) => one.target === target) === true;

@@ -39,7 +39,6 @@ function alreadyExists(
   const paths = differences(before, asked).map(({ path }) => path);
   if (paths.length === 0) return unchanged();
   let how = `change it with \`n3xctl backup ${what} set\``;
-  if (paths.includes('target') && !inForce(state, 7)) how = 'remove it first, which keeps its backups';
   if (paths.includes('keyFile') && state.table('backuptarget').get(name)?.keys?.own.includes('key'))
     how = 'it has its own key, so leave the key file out';
   if (paths.includes('repository')) {
@@ -109,7 +108,7 @@ export function applyTargetRemove(tx: Transaction, { name }: BackupCommand<'back
   }
   const jobs = activeJobs(tx.state).filter((one) => one.target === name);
   // Prunes are queued again automatically, so they must not block the removal of a dead target.
-  const job = jobs.find(({ type }) => type !== 'prune' || !inForce(tx.state, 6));
+  const job = jobs.find(({ type }) => type !== 'prune');
   if (job !== undefined) {
     const message = `job ${job.name} uses backup target ${name}: wait for it, or run \`n3xctl backup cancel ${job.name}\``;
     return no(ERROR_CODES.refused, message, { name });
@@ -174,7 +173,7 @@ export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupComm
   }
   const refusal = copyRefusal(tx, settings);
   if (refusal !== undefined) return refusal;
-  const since = inForce(tx.state, 6) ? { createdIndex: tx.index } : {};
+  const since = { createdIndex: tx.index };
   putSchedule(tx, { kind: 'backupschedule', name, settings, ...since, createdAtMs: tx.atMs, modifiedIndex: tx.index });
   const when = `${settings.at.join(', ')} ${settings.timeZone}`;
   tx.event({ kind: 'backupschedule', name }, 'Created', `backs up to ${settings.target} at ${when}`);

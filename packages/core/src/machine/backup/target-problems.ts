@@ -4,7 +4,6 @@
  */
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { BackupTarget } from '../../model/backup/backup-target.ts';
-import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
 import type { BackupCommand } from './commands.ts';
 
@@ -32,10 +31,10 @@ function unreadableAfter(
 /** Updates the problems of a job's target from the outcome that the host reports. */
 export function noteTargetProblems(tx: Transaction, job: BackupJob, end: End): void {
   const found = tx.state.table('backuptarget').get(job.target);
-  if (found === undefined || !inForce(tx.state, 6)) return;
+  if (found === undefined) return;
   const { unreadable: wasUnreadable, pruneFailure: hadFailed, ...target } = found;
   // The prune of a second target begins with a check.
-  const isChecked = job.type === 'prune' && inForce(tx.state, 7);
+  const isChecked = job.type === 'prune';
   const unreadable = unreadableAfter(wasUnreadable, job, end, isChecked);
   // Unreadable data that the prune's check has found does not also count as a failed prune.
   const failure = end.ok || (isChecked && end.isUnreadable) ? undefined : end.message;

@@ -6,7 +6,6 @@ import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Listing, StoredBackup } from '../../model/backup/stored-backup.ts';
 import { isLostIndex } from '../../model/cluster/cluster.ts';
 import { copyOn, type Image, imageIndex } from '../../model/image/image.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { type BackupCommand, TEMPLATES_MAX } from './commands.ts';
@@ -29,7 +28,7 @@ export function templatesFor(state: ClusterState, job: BackupJob, includesKnown:
   const held = [...state.table('image').all()].filter(
     (one) => one.source.type === 'vm' && copyOn(one, hostId)?.isWhole,
   );
-  if (held.length === 0 || !inForce(state, 8)) return [];
+  if (held.length === 0) return [];
   // The hosts that hold a template begin their nightly backups at the same time, and one upload is enough.
   const earlier = activeJobs(state).filter(
     (one) => one.type === job.type && one.target === target && one.state === 'running' && one.index < index,

@@ -5,7 +5,6 @@
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { isExcludedFromBackups } from '../../model/volume/protection.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { goodIn } from './record.ts';
 
@@ -56,15 +55,6 @@ function locksOut(job: BackupJob, other: BackupJob): boolean {
   return other.target === job.target && (EXCLUSIVE.has(job.type) || EXCLUSIVE.has(other.type));
 }
 
-/**
- * Whether `other` blocks `job` under the older rules. Before command format 8, a host runs one job per target. Before
- * format 6, it runs one job in total.
- */
-function blocksBeforeFormat8(state: ClusterState, job: BackupJob, other: BackupJob): boolean {
-  if (other.state !== 'running') return false;
-  return locksOut(job, other) || (other.hostId === job.hostId && (other.target === job.target || !inForce(state, 6)));
-}
-
 /** Whether a job that needs a lock lets `other` go first, although restic would let it run. */
 function yieldsTo(state: ClusterState, job: BackupJob, other: BackupJob, active: readonly BackupJob[]): boolean {
   const usesTarget = [other.target, other.source].includes(job.target) && state.host(other.hostId)?.reachable === true;
@@ -104,7 +94,6 @@ function takesPlace(state: ClusterState, job: BackupJob, others: readonly Backup
 export function jobInTheWay(state: ClusterState, job: BackupJob, active: readonly BackupJob[]): BackupJob | undefined {
   if (job.target === undefined) return undefined;
   const others = active.filter(({ name, target }) => name !== job.name && target !== undefined);
-  if (!inForce(state, 8)) return others.find((other) => blocksBeforeFormat8(state, job, other));
   if (job.state === 'running') return undefined;
   if (job.type === 'restore') return takesPlace(state, job, others);
   const running = others.filter((other) => other.state === 'running');

@@ -116,11 +116,11 @@ function applySent(tx: Transaction, { name, hostId, index, failure }: ChannelCom
 export const CHANNEL = kind({
   commands: CHANNEL_COMMANDS,
   rules: {
-    channelCreate: { since: 6, needs: 'govern', apply: applyCreate },
-    channelDelete: { since: 6, needs: 'govern', apply: applyDelete },
-    channelTest: { since: 6, needs: 'govern', apply: applyTest },
-    channelNote: { since: 6, needs: 'server', apply: applyNote },
-    channelSend: { since: 6, needs: 'server', apply: applySend },
-    channelSent: { since: 6, needs: 'host', apply: applySent },
+    channelCreate: { needs: 'govern', apply: applyCreate },
+    channelDelete: { needs: 'govern', apply: applyDelete },
+    channelTest: { needs: 'govern', apply: applyTest },
+    channelNote: { needs: 'server', apply: applyNote },
+    channelSend: { needs: 'server', apply: applySend },
+    channelSent: { needs: 'host', apply: applySent },
   },
 });

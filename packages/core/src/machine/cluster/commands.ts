@@ -6,26 +6,37 @@
 import { z } from 'zod';
 import { clusterSettingsSchema } from '../../model/cluster/cluster.ts';
 import { annotationChangesSchema } from '../../model/names.ts';
-import { since } from '../../model/since.ts';
 import { PINS_MAX, pinSchema } from '../../model/vm/built.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
 
-/**
- * The kinds of object that `eventRecord` may name, by the command format that introduced them. A new kind needs no
- * entry here, because its own rules record its events.
- */
-const EVENT_KINDS = [
-  { format: 1, kinds: ['cluster', 'host', 'vm', 'vmset', 'token', 'lock', 'network', 'project', 'volume'] },
-  { format: 3, kinds: ['rollout'] },
-  { format: 4, kinds: ['secret', 'user', 'key', 'policy'] },
-  { format: 5, kinds: ['backup', 'backupschedule', 'backuptarget', 'mirror', 'snapshot'] },
-  { format: 6, kinds: ['image', 'channel', 'device', 'install', 'bootimage'] },
-] as const;
-const eventKindSchema = EVENT_KINDS.reduce(
-  (schema, { format, kinds }) => since(format, 'refuse', schema, kinds),
-  z.enum(EVENT_KINDS.flatMap(({ kinds }) => kinds)),
-);
+/** The kinds of object that `eventRecord` may name. A new kind needs no entry, because its own rules record its events. */
+const eventKindSchema = z.enum([
+  'cluster',
+  'host',
+  'vm',
+  'vmset',
+  'token',
+  'lock',
+  'network',
+  'project',
+  'volume',
+  'rollout',
+  'secret',
+  'user',
+  'key',
+  'policy',
+  'backup',
+  'backupschedule',
+  'backuptarget',
+  'mirror',
+  'snapshot',
+  'image',
+  'channel',
+  'device',
+  'install',
+  'bootimage',
+]);
 
 /** Commands about the cluster, and commands that work on several kinds of objects. */
 export const CLUSTER_COMMANDS = [

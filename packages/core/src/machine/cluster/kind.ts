@@ -15,15 +15,14 @@ import { applyClusterSourcesSet } from './sources.ts';
 export const CLUSTER = kind({
   commands: CLUSTER_COMMANDS,
   rules: {
-    clusterSet: { since: 1, needs: 'govern', apply: applyClusterSet },
-    clusterResumed: { since: 8, needs: 'server', apply: applyClusterResumed },
-    clusterSourcesSet: { since: 6, needs: 'govern', apply: applyClusterSourcesSet },
-    vmSourcesAsk: { since: 6, needs: 'host', apply: applyVmSourcesAsk },
-    vmSourcesFound: { since: 6, needs: 'server', apply: applyVmSourcesFound },
-    commandFormatRaise: { since: 1, needs: 'server', apply: applyCommandFormatRaise },
-    annotate: { since: 1, needs: 'write', apply: applyAnnotate },
+    clusterSet: { needs: 'govern', apply: applyClusterSet },
+    clusterResumed: { needs: 'server', apply: applyClusterResumed },
+    clusterSourcesSet: { needs: 'govern', apply: applyClusterSourcesSet },
+    vmSourcesAsk: { needs: 'host', apply: applyVmSourcesAsk },
+    vmSourcesFound: { needs: 'server', apply: applyVmSourcesFound },
+    commandFormatRaise: { needs: 'server', apply: applyCommandFormatRaise },
+    annotate: { needs: 'write', apply: applyAnnotate },
     eventRecord: {
-      since: 1,
       needs: 'server',
       apply: (tx, { about, reason, message, severity }) => {
         tx.event(about, reason, message, severity);

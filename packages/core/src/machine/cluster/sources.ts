@@ -11,7 +11,6 @@ import { isMember, memberName, type TemplateRevision, templateRevision, type VmS
 import { type Pin, SOURCE_ROLES } from '../../model/vm/built.ts';
 import type { Vm, VmSpec } from '../../model/vm/vm.ts';
 import { pinFor, pinsFor, pinsToKeep } from '../../model/vm/vm-pins.ts';
-import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -19,9 +18,6 @@ import { clip, type Transaction } from '../state/transaction.ts';
 import { isConfined } from '../user/guarded.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
 import type { ClusterCommand } from './commands.ts';
-
-/** The first command format with shared sources. */
-export const SOURCES_SINCE = 6;
 
 /** The set of a member, and the revision that the member has. */
 export function revisionOfMember(state: ClusterState, vm: Vm): { set: VmSet; revision: TemplateRevision } | undefined {
@@ -60,7 +56,7 @@ export function firstPins(
   template: VmSpec,
   before: TemplateRevision | 'new' | 'rebuild',
 ): Pick<TemplateRevision, 'pins'> {
-  if (!inForce(state, SOURCES_SINCE) || template.source.kind !== 'inline') return {};
+  if (template.source.kind !== 'inline') return {};
   if (typeof before === 'object') return before.pins === undefined ? {} : { pins: pinsFor(template, before.pins) };
   // A rebuild reads a local directory again, so it does not reuse that pin.
   const pins = clusterPins(state.cluster?.sources).filter(({ ref }) => before === 'new' || !isDirectory(ref));

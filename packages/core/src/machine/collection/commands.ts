@@ -9,10 +9,8 @@ import {
   DECLARED_KINDS,
   DECLARED_MAX,
   type DeclaredKind,
-  isOriginalKind,
 } from '../../model/collection/collection.ts';
 import { nameSchema } from '../../model/names.ts';
-import { since } from '../../model/since.ts';
 import { VOLUMES_MAX } from '../../model/vm/vm.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { protectionChangesSchema } from '../../model/volume/protection.ts';
@@ -81,12 +79,7 @@ const STEPS_MAX = 4;
  * Command format 5 has steps only for networks, projects, VMs and sets. The other kinds and `vmProtect` need format 6,
  * and `volumeCreate` needs format 8.
  */
-const stepSchema = since(
-  6,
-  'refuse',
-  since(8, 'refuse', z.discriminatedUnion('type', [first, ...others]), ({ type }) => type === 'volumeCreate'),
-  ({ type }) => type === 'vmProtect' || !isOriginalKind(STEP_KINDS[type]),
-);
+const stepSchema = z.discriminatedUnion('type', [first, ...others]);
 
 const volumeChangeSchema = z.strictObject({
   name: nameSchema,
@@ -98,11 +91,11 @@ export type VolumeChange = z.infer<typeof volumeChangeSchema>;
 
 const itemSchema = z
   .strictObject({
-    kind: since(6, 'refuse', z.enum(DECLARED_KINDS), ['backuptarget', 'backupschedule', 'image', 'device']),
+    kind: z.enum(DECLARED_KINDS),
     name: vmNameSchema,
-    steps: since(8, 'refuse', z.array(stepSchema).max(STEPS_MAX + VOLUMES_MAX), ({ length }) => length > STEPS_MAX),
+    steps: z.array(stepSchema).max(STEPS_MAX + VOLUMES_MAX),
     /** Changes to the volumes of a VM. They are applied after the steps. */
-    volumes: since(6, 'refuse', z.array(volumeChangeSchema).max(VOLUMES_MAX).optional()),
+    volumes: z.array(volumeChangeSchema).max(VOLUMES_MAX).optional(),
     /** Whether the object belongs to the collection afterwards. If not, it keeps its owner. */
     owns: z.boolean(),
   })

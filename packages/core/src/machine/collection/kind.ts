@@ -12,5 +12,5 @@ import { COLLECTION_COMMANDS } from './commands.ts';
  */
 export const COLLECTION = kind({
   commands: COLLECTION_COMMANDS,
-  rules: { collectionApply: { since: 5, needs: 'write', apply: applyCollection } },
+  rules: { collectionApply: { needs: 'write', apply: applyCollection } },
 });

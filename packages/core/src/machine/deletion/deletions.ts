@@ -11,7 +11,6 @@ import { projectOf } from '../../model/vm/vm-name.ts';
 import type { Protection, ProtectionChanges } from '../../model/volume/protection.ts';
 import { commandsOf } from '../collection/volumes.ts';
 import type { Command } from '../command.ts';
-import { inForce } from '../in-force.ts';
 import { membersOf } from '../set/set.ts';
 import { isReplaceable } from '../set/step.ts';
 import { type OwnedVolume, snapshotsOf } from '../snapshot/find.ts';
@@ -205,7 +204,7 @@ export function deletionsOf(state: ClusterState, command: Command): Deletion[] {
     }
     case 'volumeAttach': {
       // A volume that is attached to a member of a set replaces the member's own.
-      const replacesVolume = state.vm(command.name)?.memberOf !== undefined && inForce(state, 7);
+      const replacesVolume = state.vm(command.name)?.memberOf !== undefined;
       const replaced = replacesVolume ? ofReplacing(state, command.name, 'The volume replaces its data') : [];
       return [...ofAttaching(state, command.uid, command.name, command.as), ...replaced];
     }

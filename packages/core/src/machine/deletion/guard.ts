@@ -11,7 +11,6 @@ import type { Snapshot } from '../../model/snapshot/snapshot.ts';
 import { type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
 import { isHostBound } from '../../model/volume/vm-data.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import { type OwnedVolume, volumesOf } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -105,7 +104,7 @@ function ofNewJob(state: ClusterState, job: BackupJob): Verdict | undefined {
   // A VM that was restored under another name depends on the backup that it came from, until it has a backup of its
   // own.
   const needsIt = ({ restoredFrom, backups }: Vm): boolean =>
-    inForce(state, 8) && restoredFrom === job.backup && (backups?.good ?? []).length === 0;
+    restoredFrom === job.backup && (backups?.good ?? []).length === 0;
   const vms = [job.vm, ...[...state.indexes.protectedVms].sort()].flatMap((name) => state.vm(name) ?? []);
   const vm = vms.find((one) => one.protected === true && (one.name === job.vm || needsIt(one)));
   return vm && refusal(vm.name, 'delete one of its backups');

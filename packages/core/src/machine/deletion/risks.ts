@@ -9,7 +9,6 @@ import { DEFAULT_RETENTION, type Protection } from '../../model/volume/protectio
 import { needsNoHostData } from '../../model/volume/vm-data.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
 import { hasLabels } from '../backup/due.ts';
-import { inForce } from '../in-force.ts';
 import { snapshotsOf } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 
@@ -50,7 +49,7 @@ export function endangeredBackups(state: ClusterState, schedule: BackupSchedule,
   // A restored VM may have inherited backups from a schedule that its record does not name: earlier builds did not
   // record the schedules of the original, and a restore in place does not either.
   const mayInheritBackups = (vm: Vm): boolean =>
-    vm.restoredFrom !== undefined && inForce(state, 8) && projectOf(vm.name) === projectOf(schedule.name);
+    vm.restoredFrom !== undefined && projectOf(vm.name) === projectOf(schedule.name);
   return [...state.vms()].filter(
     (vm) =>
       vm.backups?.schedules.some((one) => one.schedule === schedule.name) ||

@@ -195,11 +195,11 @@ function checkDevices(state: ClusterState, found: string[]): void {
 export const DEVICE = kind({
   commands: DEVICE_COMMANDS,
   rules: {
-    devicePut: { since: 6, needs: 'govern', apply: store },
-    deviceMap: { since: 6, needs: 'govern', apply: applyMap },
-    deviceGrant: { since: 6, needs: 'govern', apply: applyGrant },
-    deviceDelete: { since: 6, needs: 'govern', apply: applyDelete },
-    deviceRelease: { since: 6, needs: 'host', apply: applyRelease },
+    devicePut: { needs: 'govern', apply: store },
+    deviceMap: { needs: 'govern', apply: applyMap },
+    deviceGrant: { needs: 'govern', apply: applyGrant },
+    deviceDelete: { needs: 'govern', apply: applyDelete },
+    deviceRelease: { needs: 'host', apply: applyRelease },
   },
   invariants: { all: checkDevices },
 });

@@ -15,7 +15,6 @@ import {
 import { openingSchema } from '../../model/follow/window.ts';
 import { nameSchema as name } from '../../model/names.ts';
 import { systemPathSchema } from '../../model/rollout/rollout-host.ts';
-import { since } from '../../model/since.ts';
 import { keyReferenceSchema, secretHashSchema } from '../../model/user/user.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId } from '../command-fields.ts';
@@ -34,7 +33,7 @@ export const followControlSchema = z.discriminatedUnion('type', [
   z.strictObject({
     type: z.literal('trouble'),
     message: message.optional(),
-    commit: since(8, 'omit', commitSchema.optional()),
+    commit: commitSchema.optional(),
   }),
   /** The branch has a new head, which must not be deployed. */
   namedCommitSchema.extend({
@@ -45,7 +44,7 @@ export const followControlSchema = z.discriminatedUnion('type', [
   /** The branch has a new head, with this plan. */
   namedCommitSchema.extend({ type: z.literal('plan'), plan: commitPlanSchema }),
   /** A new plan of the last commit that has begun, for the hosts or the guest that can catch up now. */
-  since(8, 'refuse', z.strictObject({ type: z.literal('catchUp'), plan: commitPlanSchema })),
+  z.strictObject({ type: z.literal('catchUp'), plan: commitPlanSchema }),
   /** The window has opened. Without `opening`, it has closed. */
   z.strictObject({ type: z.literal('window'), opening: openingSchema.optional() }),
   /**

@@ -17,12 +17,10 @@ import {
   isChanging,
   OUTCOMES_MAX,
   type Outcome,
-  UNATTENDED_SINCE,
 } from '../../model/follow/follow.ts';
 import { ROLLOUT_HOSTS_MAX } from '../../model/rollout/rollout.ts';
 import { declarables, findDeclarable, referenceText } from '../collection/members.ts';
-import { inForce } from '../in-force.ts';
-import { hostsOf, listed } from '../rollout/guard.ts';
+import { hostsOf } from '../rollout/guard.ts';
 import { applyRolloutAction } from '../rollout/rollout.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { lagsAfter, lagsOf, withLags } from './behind.ts';
@@ -133,20 +131,11 @@ export function deployed(tx: Transaction, follow: DeployingFollow): Follow {
     failed: follow.change.held && follow.failed?.filter((one) => isAmong(follow.change.held, one)),
   };
   const outcome = { commit, subject, result: 'deployed', message: leftover?.message ?? '' } as const;
-  if (inForce(tx.state, UNATTENDED_SINCE)) {
-    const lags = lagsAfter(tx, after);
-    const names = lags.map(({ kind, name }) => `${kind} ${name}`);
-    const message = `it has left behind ${firstFew(names, NAMED_MAX)}`;
-    const isPartial = lags.length > 0 && leftover === undefined;
-    return endChange(tx, withLags(after, lags), isPartial ? { ...outcome, message, partial: true } : outcome);
-  }
-  // Older command formats record no lags, so only the message names the skipped hosts.
-  const rollout = rolloutOf(tx.state, follow.change);
-  const skipped = (rollout ? hostsOf(tx.state, rollout) : []).filter(
-    ({ step, hostId }) => step === 'skipped' && tx.state.host(hostId),
-  );
-  const lacking = `it has not reached ${listed(skipped.map(({ host }) => host))}: when all hosts are back, run \`n3xctl follow resume ${follow.name}\``;
-  return endChange(tx, after, skipped.length === 0 || leftover ? outcome : { ...outcome, message: lacking });
+  const lags = lagsAfter(tx, after);
+  const names = lags.map(({ kind, name }) => `${kind} ${name}`);
+  const message = `it has left behind ${firstFew(names, NAMED_MAX)}`;
+  const isPartial = lags.length > 0 && leftover === undefined;
+  return endChange(tx, withLags(after, lags), isPartial ? { ...outcome, message, partial: true } : outcome);
 }
 
 /**

@@ -14,10 +14,8 @@ import {
   type Follow,
   isAmong,
   nextStepOf,
-  UNATTENDED_SINCE,
 } from '../../model/follow/follow.ts';
 import { hasNewSystem, isTaken } from '../../model/rollout/rollout-host.ts';
-import { inForce } from '../in-force.ts';
 import { failuresOf, hostsOf } from '../rollout/guard.ts';
 import { applyRolloutAction } from '../rollout/rollout.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -126,7 +124,7 @@ export function fail(tx: Transaction, follow: DeployingFollow, message: string):
   if (change.phase === 'stepsBack' || (change.phase === 'steps' && hasReachedDeletions(change)))
     return continueAfterFailure(state, follow, message);
   // A host that became unreachable during the step is not evidence against the commit.
-  const blockers = inForce(state, UNATTENDED_SINCE) ? gateBlockers(state, change.gate) : [];
+  const blockers = gateBlockers(state, change.gate);
   if (blockers.length > 0 && blockers.every(({ stuck, hasFailed }) => stuck === 'away' && !hasFailed))
     return changed(withSpared(follow, blockers), { gate: undefined });
   tx.event(aboutFollow(follow), 'Failed', `commit ${shortCommit(change.commit)} rolls back: ${message}`, 'error');

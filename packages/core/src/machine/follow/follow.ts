@@ -14,10 +14,8 @@ import {
   isChanging,
   lastFailure,
   needsApproval,
-  UNATTENDED_SINCE,
 } from '../../model/follow/follow.ts';
 import { DAY_MS, keyIdOf } from '../../model/user/user.ts';
-import { inForce } from '../in-force.ts';
 import { same } from '../state/difference.ts';
 import { inOrder } from '../state/in-order.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -87,7 +85,7 @@ export function applyFollowCreate(tx: Transaction, command: FollowCommand<'follo
   const { name } = command;
   const follows = tx.state.table('follow');
   const known = follows.get(name);
-  const defaultRollback = inForce(tx.state, UNATTENDED_SINCE) ? 'failed' : undefined;
+  const defaultRollback = 'failed';
   const { rollback = known === undefined ? defaultRollback : known.settings.rollback } = command.settings;
   const settings = { ...command.settings, ...(rollback && { rollback }) };
   if (known !== undefined) {
@@ -186,7 +184,7 @@ export function applyFollowDelete(tx: Transaction, follow: Follow): Verdict {
 
 export function applyFollowPause(tx: Transaction, follow: Follow): Verdict {
   if (follow.paused) return unchanged();
-  tx.put({ ...follow, paused: true, pausedAtMs: inForce(tx.state, UNATTENDED_SINCE) ? tx.atMs : undefined });
+  tx.put({ ...follow, paused: true, pausedAtMs: tx.atMs });
   tx.event(aboutFollow(follow), 'Paused', 'no further commit is deployed, and no further host or guest is updated');
   return done();
 }

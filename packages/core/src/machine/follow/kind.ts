@@ -17,14 +17,14 @@ import { applyFollowControl, applyFollowSystem } from './progress.ts';
 export const FOLLOW = kind({
   commands: FOLLOW_COMMANDS,
   rules: {
-    followCreate: { since: 7, needs: 'govern', apply: applyFollowCreate },
-    followSet: { since: 7, needs: 'govern', apply: onFollow(applyFollowSet) },
-    followDelete: { since: 7, needs: 'govern', apply: onFollow(applyFollowDelete) },
-    followPause: { since: 7, needs: 'govern', apply: onFollow(applyFollowPause) },
-    followResume: { since: 7, needs: 'govern', apply: onFollow(applyFollowResume) },
-    followApprove: { since: 7, needs: 'govern', apply: onFollow(applyFollowApprove) },
-    followControl: { since: 7, needs: 'server', apply: applyFollowControl },
-    followSystem: { since: 7, needs: 'host', apply: applyFollowSystem },
-    followBuilt: { since: 8, needs: 'host', apply: applyFollowBuilt },
+    followCreate: { needs: 'govern', apply: applyFollowCreate },
+    followSet: { needs: 'govern', apply: onFollow(applyFollowSet) },
+    followDelete: { needs: 'govern', apply: onFollow(applyFollowDelete) },
+    followPause: { needs: 'govern', apply: onFollow(applyFollowPause) },
+    followResume: { needs: 'govern', apply: onFollow(applyFollowResume) },
+    followApprove: { needs: 'govern', apply: onFollow(applyFollowApprove) },
+    followControl: { needs: 'server', apply: applyFollowControl },
+    followSystem: { needs: 'host', apply: applyFollowSystem },
+    followBuilt: { needs: 'host', apply: applyFollowBuilt },
   },
 });

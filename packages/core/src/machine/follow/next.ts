@@ -15,13 +15,11 @@ import {
   isChanging,
   needsApproval,
   nextStepOf,
-  UNATTENDED_SINCE,
 } from '../../model/follow/follow.ts';
 import { windowText } from '../../model/follow/window.ts';
 import { isFinished, type Rollout } from '../../model/rollout/rollout.ts';
 import { isHostDone } from '../../model/rollout/rollout-host.ts';
 import { referenceText } from '../collection/members.ts';
-import { inForce } from '../in-force.ts';
 import { isWindowOpen } from '../rollout/followed.ts';
 import { failuresOf, holdingUp, hostsOf, listed } from '../rollout/guard.ts';
 import { activeRolloutOf } from '../rollout/rollout.ts';
@@ -190,7 +188,7 @@ function whyRolloutStalls(state: ClusterState, change: Change): string | undefin
   const unfinished = hostsOf(state, rollout).filter((one) => !isHostDone(one));
   const areAllStuck =
     unfinished.length > 0 && unfinished.every(({ retrying, hostId }) => retrying || !state.host(hostId)?.reachable);
-  return areAllStuck && inForce(state, UNATTENDED_SINCE) ? (buildRetryText(state, rollout) ?? turn.why) : undefined;
+  return areAllStuck ? (buildRetryText(state, rollout) ?? turn.why) : undefined;
 }
 
 /**
@@ -204,7 +202,7 @@ export function isReplaceable(state: ClusterState, follow: Follow): boolean {
   if (change.phase === 'hosts') return whyRolloutStalls(state, change) !== undefined;
   if (change.phase !== 'steps') return false;
   if (change.gate !== undefined) {
-    const held = inForce(state, UNATTENDED_SINCE) ? gateBlockers(state, change.gate) : [];
+    const held = gateBlockers(state, change.gate);
     return held.length > 0 && held.every(({ stuck, hasFailed }) => stuck && !hasFailed);
   }
   const step = nextStepOf(change);

@@ -16,10 +16,8 @@ import {
   isAmong,
   isChanging,
   type NamedCommit,
-  UNATTENDED_SINCE,
 } from '../../model/follow/follow.ts';
 import { referenceText } from '../collection/members.ts';
-import { inForce } from '../in-force.ts';
 import { isWindowOpen } from '../rollout/followed.ts';
 import { hostsOf } from '../rollout/guard.ts';
 import { applyRolloutAction } from '../rollout/rollout.ts';
@@ -62,7 +60,7 @@ function withHead(tx: Transaction, follow: Follow, step: ControlOf<'refuse' | 'p
   const { commit, subject } = step;
   if (follow.paused || !isReplaceable(tx.state, follow) || follow.head === commit) return undefined;
   const cleared = endReplaced(tx, follow, `the branch has moved on to ${shortCommit(commit)}`);
-  const behindSinceMs = inForce(tx.state, UNATTENDED_SINCE) ? (follow.behindSinceMs ?? tx.atMs) : undefined;
+  const behindSinceMs = follow.behindSinceMs ?? tx.atMs;
   const next = { ...cleared, head: commit, trouble: undefined, behindSinceMs };
   if (step.type === 'refuse') return endChange(tx, next, step);
   tx.event(aboutFollow(follow), 'Planned', `commit ${shortCommit(commit)}: ${subject}`);
@@ -122,7 +120,6 @@ function withTrouble(tx: Transaction, follow: Follow, { message, commit }: Contr
     if (trouble !== undefined) tx.event(aboutFollow(follow), 'Unblocked', 'it no longer waits for its branch');
     return trouble && { ...follow, trouble: undefined };
   }
-  if (trouble !== undefined && !inForce(tx.state, UNATTENDED_SINCE)) return undefined;
   tx.event(aboutFollow(follow), 'NotFetched', message, 'warning');
   // `changes` counts how often the cause has changed.
   const changes = trouble && (trouble.changes ?? 0) + 1;

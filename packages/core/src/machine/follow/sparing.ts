@@ -2,17 +2,10 @@
  * Decides which guests a follow spares, that is, does not wait for. A guest that was unhealthy before its step is no
  * evidence against a commit. It gets its new declaration, and the deployment continues.
  */
-import {
-  type Change,
-  type DeployingFollow,
-  type FollowStep,
-  isAmong,
-  UNATTENDED_SINCE,
-} from '../../model/follow/follow.ts';
+import { type Change, type DeployingFollow, type FollowStep, isAmong } from '../../model/follow/follow.ts';
 import { hasNewSystem } from '../../model/rollout/rollout-host.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { type Declarable, findDeclarable } from '../collection/members.ts';
-import { inForce } from '../in-force.ts';
 import { hostOf } from '../rollout/guard.ts';
 import { isAvailable } from '../set/progress.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -21,7 +14,7 @@ import { rolloutOf } from './next.ts';
 
 /** The guests of `steps` that are unwell now. Undefined if there are none. */
 export function unwellIn(state: ClusterState, steps: readonly FollowStep[]): Change['unwell'] {
-  const items = inForce(state, UNATTENDED_SINCE) ? steps.flatMap((step) => step.items) : [];
+  const items = steps.flatMap((step) => step.items);
   const unwell = items.filter((one) => isUnwell(state, findDeclarable(state, one)));
   return unwell.length === 0 ? undefined : unwell.map(({ kind, name }) => ({ kind, name }));
 }
@@ -43,7 +36,7 @@ export function isSpared(
   before: Declarable | undefined,
   isRemoved: boolean,
 ): boolean {
-  if (!inForce(state, UNATTENDED_SINCE) || !isGuest(before)) return false;
+  if (!isGuest(before)) return false;
   const vms = vmsOf(state, before);
   const hasAwayHost = vms.some((vm) => isAway(state, vm));
   if (isRemoved) return hasAwayHost;

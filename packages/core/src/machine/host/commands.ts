@@ -13,7 +13,6 @@ import { hostTroubleSchema } from '../../model/host/host-trouble.ts';
 import { powerMethodSchema } from '../../model/host/power-method.ts';
 import { restartCauseSchema } from '../../model/host/restarting.ts';
 import { labelChangesSchema, nameSchema } from '../../model/names.ts';
-import { since } from '../../model/since.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
 
@@ -44,7 +43,7 @@ export const HOST_COMMANDS = [
     secretHash: z.string().max(128),
     peerId,
     /** The key under which a recovered cluster knows this host. That key has signed the change to `peerId`. */
-    formerPeerId: since(4, 'refuse', peerId.optional()),
+    formerPeerId: peerId.optional(),
     uid,
     name: nameSchema,
     addresses,
@@ -67,9 +66,9 @@ export const HOST_COMMANDS = [
     hostId,
     reachable: z.boolean(),
     /** Why the host counts as unreachable although its messages reach the leader. */
-    trouble: since(6, 'omit', hostTroubleSchema.optional()),
+    trouble: hostTroubleSchema.optional(),
     /** Set while an unreachable agent keeps its VMs for the cluster's `outageWaitSeconds`. */
-    inOutage: since(6, 'omit', z.literal(true).optional()),
+    inOutage: z.literal(true).optional(),
   }),
   /**
    * The host asks for a restart lease, a longer lease that keeps its VMs running. Its n3xd is about to stop for a
@@ -79,7 +78,7 @@ export const HOST_COMMANDS = [
     type: z.literal('hostRestarting'),
     hostId,
     bootId: z.string().min(1).max(64),
-    cause: since(6, 'omit', restartCauseSchema.optional()),
+    cause: restartCauseSchema.optional(),
   }),
   /**
    * Ends the restart lease that was granted at `index`. The `cause` is one of:
@@ -91,7 +90,7 @@ export const HOST_COMMANDS = [
     type: z.literal('hostRestartOver'),
     hostId,
     index: z.int().min(1),
-    cause: since(6, 'refuse', z.enum(['back', 'overdue', 'off']), ['off']),
+    cause: z.enum(['back', 'overdue', 'off']),
   }),
   /** Changes the settings of a host. A null label removes one that was set through the API. */
   z.strictObject({
@@ -111,7 +110,7 @@ export const HOST_COMMANDS = [
     /** The wall-clock time at which the drain ends, finished or not. */
     deadlineMs: z.number().optional(),
     /** An operator declares the host to be off, so its VMs skip their grace period. */
-    isOff: since(6, 'omit', z.literal(true).optional()),
+    isOff: z.literal(true).optional(),
   }),
   /** Ends a drain, and lets the host take VMs again. */
   z.strictObject({ type: z.literal('hostUndrain'), name: nameSchema }),
@@ -138,7 +137,7 @@ export const HOST_COMMANDS = [
     name: nameSchema,
     force: z.boolean(),
     /** Also revokes everything that the host may have seen. The host may have left the cluster already. */
-    compromised: since(4, 'refuse', z.literal(true).optional()),
+    compromised: z.literal(true).optional(),
   }),
   /** Replaces the power method of a host. Null deletes it. */
   z.strictObject({ type: z.literal('hostPowerMethod'), name: nameSchema, method: powerMethodSchema.nullable() }),

@@ -8,7 +8,6 @@ import type { Host } from '../../model/host/host.ts';
 import { isLeaving, moveOf } from '../../model/move/move.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { aboutHost } from '../about.ts';
-import { inForce } from '../in-force.ts';
 import { giveUp } from '../move/moving.ts';
 import { vmsToDrain } from '../move/parked.ts';
 import { unstartedFrom } from '../move/starts.ts';
@@ -121,7 +120,7 @@ export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDr
     const message = `host ${host.name} is not drained: VM ${unstarted.name} has not started on its new host`;
     return no(ERROR_CODES.conflict, message, { name: host.name });
   }
-  const message = outcome === undefined && !inForce(tx.state, 6) ? '' : clip(command.message, 1024);
+  const message = clip(command.message, 1024);
   if (before.outcome === outcome && (before.message ?? '') === message) return unchanged();
   const { outcome: _outcome, message: _message, left: _left, ...rest } = before;
   const waits = message === '' ? {} : { message };

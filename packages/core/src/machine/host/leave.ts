@@ -11,7 +11,6 @@ import { withoutMove } from '../../model/move/move.ts';
 import { isFenced, type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import { aboutHost } from '../about.ts';
 import { restoreAdvice } from '../backup/record.ts';
-import { inForce } from '../in-force.ts';
 import { finishMirroredDeletions, isMirroredElsewhere } from '../mirror/take-over.ts';
 import { cancelMovesTo } from '../move/moving.ts';
 import { exposeSecrets, lastReaderRefusal } from '../secret/wraps.ts';
@@ -173,7 +172,7 @@ export function applyHostRemove(tx: Transaction, command: HostCommand<'hostRemov
   }
   const refusal = departureRefusal(tx, host);
   if (refusal !== undefined) return refusal;
-  startLeaving(tx, inForce(tx.state, 4) ? { ...host, removed: 'givenUp' } : host);
+  startLeaving(tx, { ...host, removed: 'givenUp' });
   const given = `given up${host.reachable ? ' although it is reachable' : ''}`;
   tx.event(aboutHost(host), 'Removing', `${given}; ${fateText(tx, host)}`, 'warning');
   exposeSecrets(tx, host);
@@ -261,7 +260,7 @@ export function applyHostRemoved(tx: Transaction, command: HostCommand<'hostRemo
   exposeSecrets(tx, host);
   finishMirroredDeletions(tx, host);
   tx.delete(host);
-  if (inForce(tx.state, 4)) rememberHost(tx, host, false);
+  rememberHost(tx, host, false);
   tx.event(aboutHost(host), 'Left', `has left the cluster; its id ${host.id} is not used again`);
   return done();
 }

@@ -1,7 +1,6 @@
 import t from 'tap';
 import { assert } from '../../base/assert.ts';
 import type { PowerMethod } from '../../model/host/power-method.ts';
-import { COMMAND_SINCE } from '../command-since.ts';
 import { SampleCluster, sampleFacts, sampleSettings } from '../sample.ts';
 import { sampleRecipient, sampleSecret } from '../test-arbitrary-secrets.ts';
 import { orderForBmc, whyNoPowerCut } from './power-switch.ts';
@@ -23,7 +22,6 @@ function lab() {
 t.test('a method needs its secret, belongs to one host, and outlasts reports', async (t) => {
   const { cluster } = lab();
   const set = (name: string, method: PowerMethod | null) => cluster.apply({ type: 'hostPowerMethod', name, method });
-  t.equal(COMMAND_SINCE.get('hostPowerMethod'), 6);
   t.match(set('n2', BMC), { error: { code: 'N3X_NOT_FOUND' } });
   cluster.apply({ type: 'hostSealKeys', hostId: 1, sealKeys: [sampleRecipient(1)] });
   cluster.apply(sampleSecret(cluster.state, 'pw'));

@@ -8,14 +8,14 @@ import { checkImageStep, checkImages } from './invariants.ts';
 export const IMAGE = kind({
   commands: IMAGE_COMMANDS,
   rules: {
-    imageCreate: { since: 6, needs: 'write', apply: applyImageCreate },
-    imageDelete: { since: 6, needs: 'write', apply: applyImageDelete },
-    imageAssign: { since: 6, needs: 'server', apply: applyAssign },
-    imageUnassign: { since: 6, needs: 'server', apply: applyUnassign },
-    imageLacking: { since: 6, needs: 'host', apply: applyLacking },
-    imageMade: { since: 6, needs: 'host', apply: applyMade },
-    imageFailed: { since: 6, needs: 'host', apply: applyFailed },
-    imageHeld: { since: 6, needs: 'host', apply: applyHeld },
+    imageCreate: { needs: 'write', apply: applyImageCreate },
+    imageDelete: { needs: 'write', apply: applyImageDelete },
+    imageAssign: { needs: 'server', apply: applyAssign },
+    imageUnassign: { needs: 'server', apply: applyUnassign },
+    imageLacking: { needs: 'host', apply: applyLacking },
+    imageMade: { needs: 'host', apply: applyMade },
+    imageFailed: { needs: 'host', apply: applyFailed },
+    imageHeld: { needs: 'host', apply: applyHeld },
   },
   invariants: { all: checkImages, step: checkImageStep },
 });

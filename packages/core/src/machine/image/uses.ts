@@ -4,13 +4,8 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { IMAGES_MAX, type Image, type ImageSource, imageNameFor, imageState } from '../../model/image/image.ts';
 import { isCatalogueRef, shownUrl } from '../../model/image/image-names.ts';
 import { type ImageUse, neededImages } from '../../model/image/image-uses.ts';
-import { poolEngine } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { projectOf, vmNameSchema } from '../../model/vm/vm-name.ts';
-import { poolNames } from '../../model/volume/pool.ts';
-import { DEFAULT_POOL } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
-import { OLD_HOSTS_TEXT } from '../mirror/awaited.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
 
@@ -79,11 +74,6 @@ export function mismatchOf({ name, content, system }: Image, { volume }: ImageUs
   return `volume ${volume.name} has ${formatSizeMib(volume.sizeMib)}, less than its image ${name}: create it with ${minSize} or more`;
 }
 
-/** The text for a volume from an image in a mirrored pool, before command format 7. */
-export function mirroredText(volume: string, pool: string): string {
-  return `volume ${volume} cannot be created from an image, because the pool ${pool} is mirrored: ${OLD_HOSTS_TEXT}`;
-}
-
 /** Why a project cannot have one more image. */
 export function countRefusal(state: ClusterState, project: string): Verdict | undefined {
   if (imagesIn(state, project).length < IMAGES_MAX) return undefined;
@@ -98,13 +88,7 @@ export function isAddedByUse(state: ClusterState, owner: string, ref: string): b
 }
 
 function useRefusal(state: ClusterState, owner: string, use: ImageUse): Verdict | undefined {
-  const { ref, volume } = use;
-  const pool = volume?.pool ?? DEFAULT_POOL;
-  const hosts = [...state.hosts()].filter((host) => poolNames(host).includes(pool));
-  const isMirrored = hosts.length > 0 && hosts.every((host) => poolEngine(host, pool) !== undefined);
-  if (volume !== undefined && isMirrored && !inForce(state, 7)) {
-    return no(ERROR_CODES.refused, mirroredText(volume.name, pool), { name: owner });
-  }
+  const { ref } = use;
   const image = imageOf(state, owner, ref);
   if (isAddedByUse(state, owner, ref)) return image === undefined ? countRefusal(state, projectOf(owner)) : undefined;
   if (image === undefined) return notFound('image', imageNameFor(owner, ref), 'add it with `n3xctl image create`');

@@ -5,7 +5,6 @@
 import { z } from 'zod';
 import { lockHolderSchema, lockReasonSchema, lockSlotsSchema, lockTtlSchema } from '../../model/lock/lock.ts';
 import { nameSchema } from '../../model/names.ts';
-import { since } from '../../model/since.ts';
 import { hostId } from '../command-fields.ts';
 
 const lockToken = z.int().min(1);
@@ -26,7 +25,7 @@ export const LOCK_COMMANDS = [
      * The host that will be out of service under this claim. Such a claim never queues, and is refused if the cluster
      * cannot spare the host.
      */
-    hostId: since(3, 'refuse', hostId.optional()),
+    hostId: hostId.optional(),
   }),
   /** `token` is the fencing token or the ticket of the claim. A waiting claim has only a ticket. */
   z.strictObject({ type: z.literal('lockRenew'), name: nameSchema, holder: lockHolderSchema, token: lockToken }),

@@ -7,11 +7,11 @@ import { applyLockAcquire, applyLockBreak, applyLockExpire, applyLockRelease, ap
 export const LOCK = kind({
   commands: LOCK_COMMANDS,
   rules: {
-    lockAcquire: { since: 1, needs: 'operate', apply: applyLockAcquire },
-    lockRenew: { since: 1, needs: 'operate', apply: applyLockRenew },
-    lockRelease: { since: 1, needs: 'operate', apply: applyLockRelease },
-    lockBreak: { since: 1, needs: 'govern', apply: applyLockBreak },
-    lockExpire: { since: 1, needs: 'server', apply: applyLockExpire },
+    lockAcquire: { needs: 'operate', apply: applyLockAcquire },
+    lockRenew: { needs: 'operate', apply: applyLockRenew },
+    lockRelease: { needs: 'operate', apply: applyLockRelease },
+    lockBreak: { needs: 'govern', apply: applyLockBreak },
+    lockExpire: { needs: 'server', apply: applyLockExpire },
   },
   invariants: { all: checkLocks, step: checkLockStep },
 });

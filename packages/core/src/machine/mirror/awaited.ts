@@ -5,24 +5,9 @@
 
 import { poolEngine } from '../../model/mirror/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import type { PoolFacts } from '../../model/volume/pool.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
-
-/** The reason, for messages, why a mirror can only start empty and has no snapshots before command format 7. */
-export const OLD_HOSTS_TEXT = 'that needs a newer n3xd on every host, so finish the upgrade first';
-
-/**
- * Returns what a host reports about a pool, as it may be written to the log. Before command format 7, a mirrored pool
- * is reported as unable to take snapshots, because older builds must not see that ability.
- */
-export function factsInForce(state: ClusterState, pool: PoolFacts): PoolFacts {
-  const { can } = pool;
-  if (inForce(state, 7) || (can?.backend !== 'drbd' && can?.backend !== 'rbd')) return pool;
-  return { ...pool, can: { ...can, snapshots: 'none', note: `it is mirrored, and ${OLD_HOSTS_TEXT}` } };
-}
 
 /** Whether a volume lacks its first content. */
 export function awaitsContent({ created, origin }: Pick<VmVolume, 'created' | 'origin'>): boolean {
@@ -33,7 +18,7 @@ export function awaitsContent({ created, origin }: Pick<VmVolume, 'created' | 'o
 export function isForMirror(state: ClusterState, { mirror, created, origin, place, pool }: VmVolume): boolean {
   if (mirror !== undefined) return true;
   if (poolEngine(state.host(place?.hostId), pool) === undefined) return false;
-  return !created || (origin !== undefined && inForce(state, 7));
+  return !created || origin !== undefined;
 }
 
 /**

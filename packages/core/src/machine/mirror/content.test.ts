@@ -7,7 +7,6 @@ import { inPlaceProblem } from '../backup/in-place.ts';
 import { sampleFacts } from '../sample.ts';
 import { canBeTaken } from '../snapshot/keeping.ts';
 import { said } from '../snapshot/test-cluster.ts';
-import { factsInForce } from './awaited.ts';
 import { MirrorLab, there } from './test-cluster.ts';
 
 const CLIENT = '192.0.2.1:0/1';
@@ -147,16 +146,4 @@ await t.test('a volume without an assignment is opened for the time of its snaps
   const { id } = there([...lab.state.table('snapshot').all()][0]);
   lab.apply({ type: 'snapshotTaken', hostId: 1, id, moment: { atMs: 1, consistency: 'stopped' } });
   t.match(turn(lab, name, found), [{ type: 'close' }]);
-});
-
-await t.test('older hosts get refusals, and empty mirrors as before', async (t) => {
-  const lab = running('rbd');
-  lab.paired('other');
-  const { state } = lab;
-  state.put({ ...there(state.cluster), commandFormat: 6 });
-  t.match(factsInForce(state, factsOf('rbd')).can, { snapshots: 'none', note: /finish the upgrade/ });
-  t.match(inPlaceProblem(state, there(state.vm('db')), [SAVED], there(state.host(1))), /finish the upgrade/);
-  const found = { name: lab.mirror('other').name, epoch: lab.which('other').epoch, isOpen: true, client: CLIENT };
-  const types = lab.steps(1, [{ ...found, isFormatted: true }]).commands.map(({ type }) => type);
-  t.same(types, ['volumesCreated']);
 });

@@ -6,7 +6,6 @@ import type { Host } from '../../model/host/host.ts';
 import { poolEngine } from '../../model/mirror/mirror.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { choosePairing } from './pair.ts';
 
@@ -19,7 +18,6 @@ export function peerProblem(
   volumes: readonly Pick<VmVolume, 'pool' | 'sizeMib'>[],
   vm?: Vm,
 ): string | undefined {
-  if (!inForce(state, 7)) return undefined;
   for (const [pool, inPool] of Map.groupBy(volumes, (one) => one.pool)) {
     if (poolEngine(host, pool) !== 'drbd') continue;
     const sizeMib = inPool.reduce((sum, one) => sum + one.sizeMib, 0);

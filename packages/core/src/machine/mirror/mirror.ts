@@ -4,7 +4,6 @@
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Mirror, type MirrorMember, poolEngine } from '../../model/mirror/mirror.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
@@ -84,7 +83,7 @@ export function applyMirrorOpened(tx: Transaction, command: MirrorCommand<'mirro
   if (found === undefined) return unchanged();
   const { mirror, volume, vm } = found;
   const isAssigned = vm?.assignment?.hostId === hostId && vm.assignment.epoch === epoch;
-  const isIncoming = incomingEpoch(found, hostId) === epoch && inForce(tx.state, 7);
+  const isIncoming = incomingEpoch(found, hostId) === epoch;
   if (!(isAssigned || isIncoming) || !volume.created || mirror.revision !== command.revision)
     return outdatedRefusal(command);
   if ((mirror.engine === 'rbd') !== (client !== undefined)) {

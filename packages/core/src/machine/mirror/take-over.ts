@@ -6,7 +6,6 @@ import type { Host } from '../../model/host/host.ts';
 import { canTakeOver, poolEngine, type VolumeMirror } from '../../model/mirror/mirror.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
@@ -70,7 +69,6 @@ export function catchingUp(state: ClusterState, vm: Vm): string | undefined {
  * Deletes the mirrored volumes that a removed host still had to delete. Other hosts then delete what is left of them.
  */
 export function finishMirroredDeletions(tx: Transaction, host: Host): void {
-  if (!inForce(tx.state, 6)) return;
   const due = [...tx.state.table('volume').all()]
     .filter(({ deleting, place }) => deleting === true && place?.hostId === host.id)
     .filter(({ mirror, created, pool }) => mirror !== undefined || (!created && poolEngine(host, pool) !== undefined));

@@ -53,7 +53,7 @@ function hasAvx2(processor: Processor): boolean {
 /** The processors to which a guest should be able to move, each kind once. */
 function targetProcessors(state: ClusterState, vm: Vm, own: Processor): Processor[] {
   const { placement, cpu } = vm.spec;
-  if (placement.host !== undefined || !isMovable(state, vm)) return [];
+  if (placement.host !== undefined || !isMovable(vm)) return [];
   const labels = Object.entries(placement.requireLabels);
   const kinds = new Map<string, Processor>();
   for (const host of state.hosts()) {

@@ -6,7 +6,6 @@ import { z } from 'zod';
 import { liveProgressSchema, MOVE_OPTIONS } from '../../model/move/live.ts';
 import { moveCauseSchema, TOGETHER_MAX } from '../../model/move/move.ts';
 import { weighingSchema } from '../../model/placement/weighing.ts';
-import { since } from '../../model/since.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { volumeUidSchema } from '../../model/volume/volume.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
@@ -56,7 +55,7 @@ export const MOVE_COMMANDS = [
     index: z.int(),
     failure: z.string().max(256).optional(),
     /** For a live migration: the runner that the target has built. */
-    runner: since(6, 'omit', z.string().max(512).optional()),
+    runner: z.string().max(512).optional(),
   }),
   /** One of the two hosts of a live migration reports progress, or ends the move with a failure. */
   z.strictObject({

@@ -15,7 +15,6 @@ import { type Move, type MoveCause, moveOf, moveTargetId, preemptedBy, withoutMo
 import { type Vm, withoutProcess } from '../../model/vm/vm.ts';
 import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
-import { inForce } from '../in-force.ts';
 import { assign, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import { respectsSetLimits, spareBlocker } from '../set/spare.ts';
@@ -160,7 +159,7 @@ export function beginMove(tx: Transaction, command: MoveRequest, together?: Grou
     (target === undefined ? noTargetRefusal(vm, targetId) : targetRefusal(state, vm, target, cause, together));
   if (answer !== undefined) return answer;
   // `only` is set here if the move must be live, but cannot be. `whyCold` says why it would be offline.
-  const { only, ...mode } = moveMode(state, vm, [source, target], command);
+  const { only, ...mode } = moveMode(vm, [source, target], command);
   if (only === true) return refused(vm, `cannot migrate live, because ${mode.whyCold}`);
   if (together !== undefined && together !== 'judged') return done();
   return recordMove(tx, vm, source, command, mode);
@@ -207,7 +206,7 @@ function leave(tx: Transaction, vm: Vm, move: Move): void {
   // The host now deletes the files of an adopted VM. If the move is cancelled after that, the host must build the VM
   // like any other.
   const { adoptedAt: _, ...ordinary } = vm;
-  const awaitingStart = withStartAwaited(tx.state, inForce(tx.state, 8) ? ordinary : vm, move);
+  const awaitingStart = withStartAwaited(ordinary, move);
   tx.putVmStatus({ ...awaitingStart, moving: { ...move, step: 'leave' } }, { ...vm.status, reason: 'Moving', message });
   tx.event(aboutVm(vm.name), 'Moving', move.whyCold === undefined ? message : `${message}; ${liveText(move)}`);
 }

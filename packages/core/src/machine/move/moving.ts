@@ -9,7 +9,6 @@ import { foreignRunnerText } from '../../model/vm/foreign-runner-text.ts';
 import { type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { awaitsTakeOver, isDisposable } from '../../model/volume/vm-data.ts';
-import { inForce } from '../in-force.ts';
 import { replicaPlan } from '../snapshot/replicas.ts';
 import { type Loads, withoutVm } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -61,7 +60,7 @@ export function whyMustStay(
       'has its volumes on several hosts: detach those of one host, and move them with `n3xctl volume move`';
     return { reason: 'HasData', message };
   }
-  if (cause === 'rebalance' && !isDisposable(vm) && liveObstacle(state, vm) !== undefined) {
+  if (cause === 'rebalance' && !isDisposable(vm) && liveObstacle(vm) !== undefined) {
     const message = 'has volumes, and rebalancing copies no data: move it with n3xctl vm migrate';
     return { reason: 'HasData', message };
   }
@@ -140,7 +139,7 @@ export function isLeavingAnyway(vm: Vm): boolean {
  */
 export function warnOfEndedReplicas(tx: Transaction, before: Vm, after: Vm): void {
   const { state } = tx;
-  if (!inForce(state, 7) || replicaPlan(state, before) === undefined || replicaPlan(state, after) !== undefined) return;
+  if (replicaPlan(state, before) === undefined || replicaPlan(state, after) !== undefined) return;
   const message = 'gets no more replicas, because the pools of its new host ask for none';
   tx.event({ kind: 'vm', name: after.name }, 'ReplicationEnded', message, 'warning');
 }

@@ -17,8 +17,6 @@ import { FIRST_HARDWARE, hardwareOf, NEWEST_HARDWARE } from '../../model/vm/hard
 import { isRenaming, type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
 import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import { dataPlaceText } from '../../model/volume/data-place-text.ts';
-import { inForce } from '../in-force.ts';
-import type { ClusterState } from '../state/state.ts';
 
 const BLOCKING_FIELDS = VM_FIELDS.filter(({ mayBlockLiveMigration }) => mayBlockLiveMigration);
 
@@ -39,11 +37,9 @@ export function specObstacle(spec: VmSpec): string | undefined {
   return first === 'hypervisor' ? `it runs on ${source.hypervisor}: use qemu` : first && OBSTACLE_TEXTS[first];
 }
 
-function diskObstacle(state: ClusterState, vm: Vm): string | undefined {
+function diskObstacle(vm: Vm): string | undefined {
   const volumes = vmVolumes(vm);
   const mirrored = volumes.filter(({ mirror }) => mirror !== undefined);
-  if (mirrored[0] !== undefined && !inForce(state, 7))
-    return `its volume ${mirrored[0].name} is on a mirror, and not all hosts run a build that can migrate those: upgrade them`;
   // The swtpm of a receiver writes its state before the hand-over.
   if (mirrored.some(({ name }) => name === TPM_VOLUME.name)) return 'the state of its TPM is on a mirror';
   // A runner with the first hardware revision rewrites the UEFI variables at each start.
@@ -95,8 +91,8 @@ function processObstacle(vm: Vm): string | undefined {
 }
 
 /** Whether a VM could migrate live once it runs. */
-export function isMovable(state: ClusterState, vm: Vm): boolean {
-  return (specObstacle(vm.spec) ?? diskObstacle(state, vm)) === undefined;
+export function isMovable(vm: Vm): boolean {
+  return (specObstacle(vm.spec) ?? diskObstacle(vm)) === undefined;
 }
 
 /** Returns the vendor in a processor's id. Guests crash when they migrate between vendors, whatever their CPU model. */
@@ -159,17 +155,17 @@ export function mirrorObstacle(vm: Vm, host: Host): string | undefined {
  * Returns a note for a plan if a VM could migrate live, but not to `target`, so that it must restart. Otherwise returns
  * an empty string.
  */
-export function offlineNote(state: ClusterState, vm: Vm | undefined, target: Host | undefined): string {
-  const why = vm === undefined || liveObstacle(state, vm) !== undefined ? undefined : liveObstacle(state, vm, target);
+export function offlineNote(vm: Vm | undefined, target: Host | undefined): string {
+  const why = vm === undefined || liveObstacle(vm) !== undefined ? undefined : liveObstacle(vm, target);
   return why === undefined ? '' : `migrates offline, because ${why}`;
 }
 
 /** Why the VM cannot migrate live now: to `target`, or else to any host. Undefined when it can. */
-export function liveObstacle(state: ClusterState, vm: Vm, target?: Host): string | undefined {
+export function liveObstacle(vm: Vm, target?: Host): string | undefined {
   const { bootState } = vm.status;
   return (
     specObstacle(vm.spec) ??
-    diskObstacle(state, vm) ??
+    diskObstacle(vm) ??
     transientObstacle(vm) ??
     processObstacle(vm) ??
     (bootState && target && (mirrorObstacle(vm, target) ?? targetObstacle(vm, bootState, target)))

@@ -6,7 +6,6 @@
 import type { Host } from '../../model/host/host.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { isHostBound, needsNoHostData } from '../../model/volume/vm-data.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** The ids of the hosts that have data of a VM. */
@@ -28,7 +27,7 @@ export function isParked(state: ClusterState, { name }: Vm): boolean {
  * which the data arrived there. Any other VM is returned unchanged.
  */
 export function atItsData(state: ClusterState, vm: Vm): Vm {
-  const [hostId] = vm.assignment === null && inForce(state, 8) ? dataHostIds(vm) : [];
+  const [hostId] = vm.assignment === null ? dataHostIds(vm) : [];
   if (hostId === undefined || state.host(hostId) === undefined) return vm;
   const { since: epoch = 1 } = vmVolumes(vm).find(({ created }) => created)?.place ?? {};
   return { ...vm, assignment: { hostId, epoch } };
@@ -39,7 +38,7 @@ export function atItsData(state: ClusterState, vm: Vm): Vm {
  * {@link atItsData} returns them.
  */
 export function vmsToDrain(state: ClusterState, { id, reachable }: Host): Vm[] {
-  const parked = [...(inForce(state, 8) ? state.indexes.unassignedWithData : [])]
+  const parked = [...state.indexes.unassignedWithData]
     .flatMap((name) => state.vm(name) ?? [])
     .filter((vm) => dataHostIds(vm).includes(id) && !needsNoHostData(vm))
     // A VM with `leaseEndedAtMs` was taken from a lost host by a failover, which looks after it while that host is

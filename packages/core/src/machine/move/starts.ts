@@ -5,7 +5,6 @@
  */
 import type { Move, MoveCause } from '../../model/move/move.ts';
 import type { Vm, VmStatus } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import { respectsSetLimits } from '../set/spare.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
@@ -18,8 +17,8 @@ function hasProcess({ pid, phase }: VmStatus): boolean {
  * Returns the VM with `stoppedOn` set if `move` stops its running guest, so that the cluster waits for its next start.
  * A migration that a user has asked for does not count.
  */
-export function withStartAwaited(state: ClusterState, vm: Vm, { cause }: Move): Vm {
-  if (!inForce(state, 6) || cause === 'migrate' || vm.power !== 'running' || !hasProcess(vm.status)) return vm;
+export function withStartAwaited(vm: Vm, { cause }: Move): Vm {
+  if (cause === 'migrate' || vm.power !== 'running' || !hasProcess(vm.status)) return vm;
   return vm.assignment === null ? vm : { ...vm, stoppedOn: vm.assignment.hostId };
 }
 

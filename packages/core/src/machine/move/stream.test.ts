@@ -60,7 +60,7 @@ t.test('a lost target leaves its reason, and a drain still migrates live', async
   lab.apply({ type: 'vmMoveCancel', name, uid, index, reason: 'n2 is not reachable' });
   t.match(lab.db.moveFailure?.message, 'n2 is not reachable');
   const source = lab.state.host(1);
-  t.same(source && moveMode(lab.state, lab.db, [source, lab.state.host(3)], { cause: 'drain' }), { live: {} });
+  t.same(source && moveMode(lab.db, [source, lab.state.host(3)], { cause: 'drain' }), { live: {} });
 });
 
 t.test('a stream and a snapshot exclude each other', async (t) => {
@@ -90,15 +90,12 @@ t.test('an obstacle makes a migration offline, and --live refuses it', async (t)
 
 t.test('what is under way on the source is an obstacle', async (t) => {
   const lab = new LiveCluster();
-  const { db, state } = lab;
-  t.equal(liveObstacle(state, db), undefined);
-  t.match(liveObstacle(state, { ...db, status: { ...db.status, reason: 'ChangingCdrom' } }), 'CD-ROM');
-  t.match(liveObstacle(state, { ...db, status: { ...db.status, currentRunner: 'next' } }), 'a disk was added');
-  t.match(
-    liveObstacle(state, { ...db, volumes: db.volumes?.map((one) => ({ ...one, growing: true })) }),
-    'is being changed',
-  );
-  t.match(liveObstacle(state, { ...db, restarts: 1 }), 'restarted');
+  const { db } = lab;
+  t.equal(liveObstacle(db), undefined);
+  t.match(liveObstacle({ ...db, status: { ...db.status, reason: 'ChangingCdrom' } }), 'CD-ROM');
+  t.match(liveObstacle({ ...db, status: { ...db.status, currentRunner: 'next' } }), 'a disk was added');
+  t.match(liveObstacle({ ...db, volumes: db.volumes?.map((one) => ({ ...one, growing: true })) }), 'is being changed');
+  t.match(liveObstacle({ ...db, restarts: 1 }), 'restarted');
 });
 
 t.test('a drain tries live once, and then cold', async (t) => {

@@ -12,7 +12,6 @@ import { isPending } from '../../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { isDisposable } from '../../model/volume/vm-data.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
-import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { handOver, isOpenToReceiver } from '../mirror/take-over.ts';
 import { assign, unfit } from '../placement/assign.ts';
@@ -31,19 +30,18 @@ import { withStartAwaited, withStartSeen } from './starts.ts';
  * result has both, the move must not begin.
  */
 export function moveMode(
-  state: ClusterState,
   vm: Vm,
   [source, target]: readonly [Host, Host | undefined],
   { cause, way, mibPerSecond }: Pick<MoveCommand<'vmMove'>, 'cause' | 'way' | 'mibPerSecond'>,
 ): Pick<Move, 'live' | 'whyCold'> & { readonly only?: true } {
   // A rebalancing is not worth the downtime of copying volumes, so it moves a VM with data only live.
   const only = way === 'live' || (cause === 'rebalance' && !isDisposable(vm)) ? ({ only: true } as const) : undefined;
-  if (!inForce(state, 6) || way === 'cold' || cause === 'evacuate' || (vm.power !== 'running' && !only)) return {};
+  if (way === 'cold' || cause === 'evacuate' || (vm.power !== 'running' && !only)) return {};
   // If a live migration has already failed during this drain, the VM moves offline. It does not count if the VM merely
   // no longer fitted on its target (`isUnfit`).
   const { liveIndex = 0, isUnfit } = vm.moveFailure ?? {};
   const hasFailedInThisDrain = cause === 'drain' && !isUnfit && liveIndex > (source.drain?.index ?? 0);
-  const whyCold = hasFailedInThisDrain ? vm.moveFailure?.message : liveObstacle(state, vm, target);
+  const whyCold = hasFailedInThisDrain ? vm.moveFailure?.message : liveObstacle(vm, target);
   if (whyCold !== undefined) return { whyCold: whyCold.slice(0, 256), ...only };
   return { live: { ...only, ...(mibPerSecond && { mibPerSecond }) } };
 }
@@ -73,7 +71,7 @@ export function beginStream(tx: Transaction, vm: Vm, move: Move, runner: string 
   const target = tx.state.host(move.targetId);
   const runnerProblem =
     runner === vm.status.bootedRunner ? undefined : `${target?.name} could not get the build that it runs`;
-  const why = liveObstacle(tx.state, vm, target) ?? runnerProblem;
+  const why = liveObstacle(vm, target) ?? runnerProblem;
   const { live, ...cold } = move;
   if (why !== undefined && live?.only === true) return failLive(tx, vm, move, why);
   tx.put({ ...vm, moving: why === undefined ? { ...move, step: 'stream' } : { ...cold, whyCold: why.slice(0, 256) } });
@@ -112,7 +110,7 @@ export function applyVmHandedOver(tx: Transaction, command: MoveCommand<'vmHande
   const volumes = vm.volumes?.map((one) =>
     one.mirror === undefined ? { ...one, place, former: one.place, writer: epoch } : handOver(tx, one, target),
   );
-  const rest = withoutMove(withStartAwaited(tx.state, vm, move));
+  const rest = withoutMove(withStartAwaited(vm, move));
   const unassigned = tx.put<Vm>({ ...rest, ...(volumes && { volumes }), assignment: null });
   const how = `, live from ${hostNameOf(tx.state, vm.assignment?.hostId)}`;
   const verdict = assign(tx, cluster, unassigned, target, how, { maker: 'move', cause, weighing });
@@ -165,7 +163,7 @@ export function settleStreams(tx: Transaction): void {
     const move = streamOf(vm);
     if (move === undefined) continue;
     const isSame = vm.generation === before.generation && vm.restarts === before.restarts && !vm.deleting;
-    const target = inForce(tx.state, 7) ? tx.state.host(move.targetId) : undefined;
+    const target = tx.state.host(move.targetId);
     const why = isSame ? target && mirrorObstacle(vm, target) : 'it was stopped, restarted or changed meanwhile';
     if (why !== undefined) failLive(tx, vm, move, why);
   }

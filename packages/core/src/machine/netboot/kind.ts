@@ -23,14 +23,14 @@ function checkNetboot(state: ClusterState, found: string[]): void {
 export const NETBOOT_KIND = kind({
   commands: NETBOOT_COMMANDS,
   rules: {
-    discoveryStart: { since: 6, needs: 'govern', apply: applyDiscoveryStart },
-    discoveryStop: { since: 6, needs: 'govern', apply: applyDiscoveryStop },
-    bootImageReport: { since: 6, needs: 'server', apply: applyBootImageReport },
-    installAccept: { since: 6, needs: 'govern', apply: applyInstallAccept },
-    installCancel: { since: 6, needs: 'govern', apply: applyInstallCancel },
-    installReport: { since: 6, needs: 'server', apply: applyInstallReport },
-    bootTrialAsk: { since: 6, needs: 'host', apply: applyBootTrialAsk },
-    bootTrialUse: { since: 6, needs: 'server', apply: applyBootTrialUse },
+    discoveryStart: { needs: 'govern', apply: applyDiscoveryStart },
+    discoveryStop: { needs: 'govern', apply: applyDiscoveryStop },
+    bootImageReport: { needs: 'server', apply: applyBootImageReport },
+    installAccept: { needs: 'govern', apply: applyInstallAccept },
+    installCancel: { needs: 'govern', apply: applyInstallCancel },
+    installReport: { needs: 'server', apply: applyInstallReport },
+    bootTrialAsk: { needs: 'host', apply: applyBootTrialAsk },
+    bootTrialUse: { needs: 'server', apply: applyBootTrialUse },
   },
   invariants: { all: checkNetboot },
 });

@@ -4,7 +4,6 @@ import { builtInParams, PROFILE_NUMBERS } from '../../model/host/link-profile.ts
 import { PROFILES_MAX } from '../../model/host/shaping.ts';
 import { networkSpecSchema } from '../../model/network/network.ts';
 import type { Command } from '../command.ts';
-import { newerFields } from '../fields-since.ts';
 import { SampleCluster } from '../sample.ts';
 import { clusterWarnings } from '../warning/warnings.ts';
 
@@ -51,12 +50,6 @@ t.test('profiles are limited, and have different numbers', async (t) => {
   t.match(cluster.apply({ ...EDGE, name: 'more' }), refused('REFUSED'));
   cluster.apply({ type: 'linkProfileDelete', name: 'edge' });
   t.match(cluster.apply({ ...EDGE, name: 'more' }), { changed: true });
-});
-
-t.test('format 5 takes only the built-in names', async (t) => {
-  for (const use of uses('edge')) t.match(newerFields(5, use), [{ before: 'refuse' }]);
-  for (const use of uses('lossy')) t.same(newerFields(5, use), []);
-  t.same(newerFields(5, { type: 'vmShape', name: 'web', shape: null }), []);
 });
 
 t.test('it needs consent for the VMs of the host, and for all VMs if the host can vote', async (t) => {

@@ -8,11 +8,10 @@
  */
 import { wantedSpec } from '../../model/pending/pending.ts';
 import { isFenced, type Vm } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import { settleRestore } from '../snapshot/restore-running.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { changedFields } from '../vm/spec-changes.ts';
-import { PENDING_SINCE, withPending } from '../vm/split-update.ts';
+import { withPending } from '../vm/split-update.ts';
 import { settleFence } from './fence.ts';
 
 /** Drops the pending fields that the spec already has, as it may after a rollback or a restore. */
@@ -33,7 +32,7 @@ export function settlePending(tx: Transaction): void {
     changed ??= [];
     changed.push(before);
   }
-  if (changed === undefined || !inForce(tx.state, PENDING_SINCE)) return;
+  if (changed === undefined) return;
   for (const before of changed) {
     for (const settle of [settleRestore, dropAppliedFields, settleFence]) {
       const vm = tx.state.vm(before.name);

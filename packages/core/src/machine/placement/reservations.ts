@@ -13,7 +13,6 @@ import { hostCapacity } from '../../model/host/host.ts';
 import { isAtRest, isUnsized, keepsRoom, withRoom } from '../../model/placement/reservation.ts';
 import { type Vm, vmPriority, vmResources } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { isOff, withColdBuild } from '../vm/cold-build.ts';
@@ -105,7 +104,6 @@ function affectedVmNames(tx: Transaction): string[] {
 /** Updates the reservations after an entry's changes. Before command format 8, VMs never release their reservations. */
 export function settleReservations(tx: Transaction): void {
   const { state } = tx;
-  if (!inForce(state, 8)) return;
   const names = affectedVmNames(tx);
   for (const name of names) {
     const vm = state.vm(name);

@@ -5,7 +5,6 @@
 import { z } from 'zod';
 import { strategySchema } from '../../model/placement/placement.ts';
 import { approvedSchema, quotaChangesSchema, quotasSchema } from '../../model/project/project.ts';
-import { since } from '../../model/since.ts';
 import { projectNameSchema } from '../../model/vm/vm-name.ts';
 
 /** One schema for each command type. */
@@ -30,8 +29,8 @@ export const PROJECT_COMMANDS = [
      * Flakes, networks and images to add to the project's approved lists. `withdraw` removes entries. Clusters before
      * command format 4 refuse both.
      */
-    approve: since(4, 'refuse', approvedSchema.optional()),
-    withdraw: since(4, 'refuse', approvedSchema.optional()),
+    approve: approvedSchema.optional(),
+    withdraw: approvedSchema.optional(),
     ifModifiedIndex: z.int().optional(),
   }),
   /** Refused while the project has VMs or volumes. */

@@ -2,11 +2,11 @@
 import t from 'tap';
 import type { QuotaChanges } from '../../model/project/project.ts';
 import type { Command } from '../command.ts';
-import { newerFields } from '../fields-since.ts';
+import { there } from '../mirror/test-cluster.ts';
 import { newestReplica } from '../snapshot/replicas.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
 import { ClusterState } from '../state/state.ts';
-import { countedUse } from './quota.ts';
+import { Transaction } from '../state/transaction.ts';
 
 /** `db` has two volumes of 100M in the project `default`. */
 class Lab extends DataCluster {
@@ -22,7 +22,7 @@ class Lab extends DataCluster {
   }
 
   get used() {
-    return countedUse(this.state, 'default').used;
+    return this.state.indexes.projectUse('default').used;
   }
 
   get detached(): string[] {
@@ -34,12 +34,11 @@ class Lab extends DataCluster {
     return this.all('user').at(-1)?.id ?? '';
   }
 
-  format(commandFormat: number): void {
-    const { cluster } = this.state;
-    if (cluster === undefined) throw new Error('there is no cluster');
-    const next = { ...cluster, commandFormat };
-    this.state.put(next);
-    this.state.seal([['cluster', next]]);
+  /** Sets the disk quota without a check, as a failover or an upgrade can leave a project beyond it. */
+  exceed(maximum: number): void {
+    const tx = new Transaction(this.state, this.state.index, 0);
+    tx.put({ ...there(this.state.table('project').get('default')), quotas: { diskMib: { maximum } } });
+    tx.finish();
   }
 }
 
@@ -158,17 +157,14 @@ t.test('a schedule gets its room when it is set, and never stops for a quota', a
   t.same(loaded.indexes.projectUse('default'), lab.state.indexes.projectUse('default'), 'the same after a restart');
 });
 
-t.test('before format 6 detached volumes are free, and a project with too many keeps working afterwards', async (t) => {
+t.test('a project beyond its disk quota keeps working', async (t) => {
   const lab = new Lab();
-  lab.format(5);
-  lab.limit({ diskMib: { maximum: 200 } });
+  lab.limit({ diskMib: { maximum: 700 } });
   const snapshot = lab.snapshot();
   t.equal(lab.try({ type: 'volumeRestore', uid: lab.uid(), snapshot, as: 'copy' }), 'ok');
   const [uid = ''] = lab.detached;
   t.equal(lab.try({ type: 'volumeGrow', uid, sizeMib: 500 }), 'ok');
-  t.match(lab.try({ type: 'volumeGrow', uid: lab.uid(), sizeMib: 101 }), /has 200M, .* or ask an admin to raise it: /);
-  t.equal(newerFields(5, { type: 'projectSet', name: 'default', quotas: { snapshotMib: { maximum: 1 } } }).length, 1);
-  lab.format(6);
+  lab.exceed(200);
   t.equal(lab.used.diskMib, 700);
   t.equal(lab.try({ type: 'vmUpdate', name: 'db', spec: { ...lab.db.spec, vcpu: 2 }, rebuild: false }), 'ok');
   lab.stop();

@@ -17,7 +17,6 @@ import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { DEFAULT_RETENTION } from '../../model/volume/protection.ts';
 import { lineOf, type StoredVolume } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { findProject } from './find.ts';
 
@@ -111,7 +110,7 @@ function checkProject(state: ClusterState, name: string, found: string[], change
   if (project === undefined) {
     if (vms.length > 0) found.push(`${vms[0]?.name} is in project ${name}, which does not exist`);
     const isDeleted = changes?.some((change) => change.kind === 'project' && change.name === name) === true;
-    if (isDeleted && used.detachedMib > 0 && inForce(state, 6)) found.push(`project ${name} has left volumes behind`);
+    if (isDeleted && used.detachedMib > 0) found.push(`project ${name} has left volumes behind`);
     return;
   }
   const stayingUse = quotaUseOfVms(vms.filter(isStaying));
@@ -122,7 +121,6 @@ function checkProject(state: ClusterState, name: string, found: string[], change
     // Before command format 6, only the VMs had to stay within a maximum. From then on everything counts, but disk and
     // snapshots may be over their maximum unless this entry has made that worse.
     const isExcessForbidden = (): boolean => {
-      if (!inForce(state, 6)) return quotaUseOfVms(vms)[resource] > maximum;
       return !MAY_EXCEED.includes(resource) || (changes !== undefined && worsensExcess(state, name, resource, changes));
     };
     if (used[resource] > maximum && isExcessForbidden())

@@ -7,9 +7,9 @@ import { applyProjectCreate, applyProjectDelete, applyProjectSet } from './proje
 export const PROJECT = kind({
   commands: PROJECT_COMMANDS,
   rules: {
-    projectCreate: { since: 2, needs: 'govern', apply: applyProjectCreate },
-    projectSet: { since: 2, needs: 'govern', apply: applyProjectSet },
-    projectDelete: { since: 2, needs: 'govern', apply: applyProjectDelete },
+    projectCreate: { needs: 'govern', apply: applyProjectCreate },
+    projectSet: { needs: 'govern', apply: applyProjectSet },
+    projectDelete: { needs: 'govern', apply: applyProjectDelete },
   },
   invariants: { all: checkProjects, step: checkProjectStep },
 });

@@ -6,7 +6,6 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { isActive } from '../../model/backup/backup-job.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
-import { inForce } from '../in-force.ts';
 import { volumesOf } from '../snapshot/find.ts';
 import { isNeeded } from '../snapshot/keeping.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -18,7 +17,6 @@ import { no, type Verdict } from '../verdict.ts';
  */
 export function clearLeftovers(tx: Transaction, name: string): Verdict | undefined {
   const { state } = tx;
-  if (!inForce(state, 6)) return undefined;
   const jobs = [...state.table('backup').all()].filter((one) => projectOf(one.name) === name);
   const job = jobs.find(isActive);
   if (job !== undefined) {

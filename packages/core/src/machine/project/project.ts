@@ -18,7 +18,6 @@ import {
 import { formatSizeMib } from '../../model/quantity.ts';
 import { DEFAULT_PROJECT, projectOf } from '../../model/vm/vm-name.ts';
 import { imagesIn } from '../image/uses.ts';
-import { inForce } from '../in-force.ts';
 import { secretsIn } from '../secret/uses.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -29,7 +28,7 @@ import { approvedAfter, approvedText } from './approved.ts';
 import type { ProjectCommand } from './commands.ts';
 import { findProject } from './find.ts';
 import { clearLeftovers } from './leftovers.ts';
-import { amountText, countedUse, deletableText, QUOTA_WORDS } from './quota.ts';
+import { amountText, deletableText, QUOTA_WORDS } from './quota.ts';
 
 function aboutProject(name: string): { kind: 'project'; name: string } {
   return { kind: 'project', name };
@@ -77,7 +76,7 @@ function quotaChangeRefusal(state: ClusterState, name: string, before: Quotas, a
     const message = `project ${name} cannot be guaranteed snapshots: give them only a maximum`;
     return no(ERROR_CODES.invalid, message, { name, resource: 'snapshotMib' });
   }
-  const { used } = countedUse(state, name);
+  const { used } = state.indexes.projectUse(name);
   for (const resource of QUOTA_RESOURCES) {
     const { guaranteed = 0, maximum } = after[resource] ?? {};
     if (maximum !== undefined && guaranteed > maximum) {
@@ -87,7 +86,7 @@ function quotaChangeRefusal(state: ClusterState, name: string, before: Quotas, a
     // A failover or an upgrade can leave a project beyond a maximum. Its settings must stay changeable then, so from
     // command format 6 only a lowered maximum is refused.
     const isLowered = (maximum ?? 0) < (before[resource]?.maximum ?? Number.POSITIVE_INFINITY);
-    if (maximum !== undefined && used[resource] > maximum && (isLowered || !inForce(state, 6))) {
+    if (maximum !== undefined && used[resource] > maximum && isLowered) {
       const message = `project ${name} has ${amountText(resource, used[resource])}, and cannot be given a maximum of ${amountText(resource, maximum)}: delete ${deletableText(state, name, resource)} of it first`;
       return no(ERROR_CODES.refused, message, { name, resource, used: used[resource], maximum });
     }
@@ -154,7 +153,7 @@ export function applyProjectCreate(tx: Transaction, command: ProjectCommand<'pro
     name,
     modifiedIndex: tx.index,
     createdAtMs: tx.atMs,
-    ...(inForce(tx.state, 6) ? { createdIndex: tx.index } : {}),
+    createdIndex: tx.index,
     ...settings,
   };
   tx.put(project);
@@ -236,7 +235,7 @@ export function applyProjectDelete(tx: Transaction, command: ProjectCommand<'pro
     const message = `project ${name} has the set ${set.name}: delete it first with \`n3xctl vm delete ${set.name}\``;
     return no(ERROR_CODES.refused, message, { name, set: set.name });
   }
-  const { detachedMib } = countedUse(tx.state, name);
+  const { detachedMib } = tx.state.indexes.projectUse(name);
   if (detachedMib > 0) {
     const message = `project ${name} has ${formatSizeMib(detachedMib)} in detached volumes: delete them first, \`n3xctl volume list --project ${name}\` shows them`;
     return no(ERROR_CODES.refused, message, { name, detachedMib });

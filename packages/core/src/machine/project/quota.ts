@@ -21,8 +21,7 @@ import { type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { imagesIn } from '../image/uses.ts';
-import { inForce } from '../in-force.ts';
-import { keepsHost, NO_USE, type ProjectUse, plus } from '../state/project-use.ts';
+import { keepsHost, NO_USE, plus } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { findProject } from './find.ts';
@@ -64,15 +63,6 @@ function settingText(resource: QuotaResource, amount: number): string {
   return resource === 'vcpu' || resource === 'vms' ? String(amount) : formatSizeMib(amount);
 }
 
-/**
- * Returns the usage that counts against a project's quotas. Before command format 6, volumes without a VM do not count.
- */
-export function countedUse(state: ClusterState, project: string): ProjectUse {
-  const use = state.indexes.projectUse(project);
-  if (use.detachedMib === 0 || inForce(state, 6)) return use;
-  return { ...use, used: { ...use.used, diskMib: use.used.diskMib - use.detachedMib }, detachedMib: 0 };
-}
-
 /** The quotas that are exceeded when `asked` is added to `used`. Resources that are not asked for never count. */
 export function excesses(quotas: Quotas, used: Amounts, asked: Amounts): Excess[] {
   const exceeded: Excess[] = [];
@@ -103,7 +93,7 @@ function raiseCommand(project: string, exceeded: readonly Excess[]): string {
 
 /** What a project's members can delete to free a resource, such as `VMs or volumes`. */
 export function deletableText(state: ClusterState, project: string, resource: QuotaResource): string {
-  const { detachedMib } = countedUse(state, project);
+  const { detachedMib } = state.indexes.projectUse(project);
   if (resource === 'snapshotMib') return 'snapshots or schedules';
   if (resource !== 'diskMib') return 'VMs';
   const vmsAndImages = imagesIn(state, project).some(({ content }) => content) ? 'VMs, images' : 'VMs';
@@ -167,10 +157,14 @@ export function dataQuotaRefusal(
 ): Verdict | undefined {
   const project = projectOf(owner);
   const quotas = findProject(state, project)?.quotas;
-  if (quotas === undefined || !inForce(state, 6)) return undefined;
+  if (quotas === undefined) return undefined;
   // With -1, `plus` subtracts.
   const growth = plus(volumesUse(state, project, after), volumesUse(state, project, before), -1);
-  const exceeded = excesses(quotas, countedUse(state, project).used, plus(growth, { ...NO_AMOUNTS, ...adds }, 1));
+  const exceeded = excesses(
+    quotas,
+    state.indexes.projectUse(project).used,
+    plus(growth, { ...NO_AMOUNTS, ...adds }, 1),
+  );
   return exceeded.length === 0 ? undefined : excessRefusal(state, project, owner, messageStart, exceeded);
 }
 
@@ -192,8 +186,8 @@ function volumesUse(state: ClusterState, project: string, volumes: readonly (VmV
 /** The message for a project that exceeds its disk quota; undefined if it does not. */
 export function overDiskQuotaText(state: ClusterState, project: string): string | undefined {
   const maximum = findProject(state, project)?.quotas.diskMib?.maximum;
-  const { diskMib } = countedUse(state, project).used;
-  if (maximum === undefined || diskMib <= maximum || !inForce(state, 6)) return undefined;
+  const { diskMib } = state.indexes.projectUse(project).used;
+  if (maximum === undefined || diskMib <= maximum) return undefined;
   const raise = raiseCommand(project, [{ resource: 'diskMib', maximum, used: diskMib, asked: 0 }]);
   return `project ${project} may have ${amountText('diskMib', maximum)} at most, and has ${formatSizeMib(diskMib)}. Delete ${deletableText(state, project, 'diskMib')} of ${project}, or ask an admin to raise it: ${raise}`;
 }
@@ -212,7 +206,7 @@ export function vmSetQuotaExcess(
   const quotas = findProject(state, project)?.quotas;
   if (quotas === undefined) return undefined;
   const asked = specUse(spec);
-  let { used } = countedUse(state, project);
+  let { used } = state.indexes.projectUse(project);
   for (let allowed = 0; allowed < count; allowed++) {
     const exceeded = excesses(quotas, used, asked);
     if (exceeded.length > 0) {
@@ -242,22 +236,22 @@ export function growthExcesses(
     snapshotMib: volumesUse(state, project, vmVolumes(vm)).snapshotMib,
   });
   // A detached volume of the same project is part of its usage already, so attaching it adds nothing.
-  const alreadyCounted = attachedVolumes.filter(({ formerVm }) => inForce(state, 6) && projectOf(formerVm) === project);
+  const alreadyCounted = attachedVolumes.filter(({ formerVm }) => projectOf(formerVm) === project);
   const usedBefore = plus(
     before === undefined ? NO_AMOUNTS : useOf(before),
     volumesUse(state, project, alreadyCounted),
     1,
   );
-  return excesses(quotas, countedUse(state, project).used, plus(useOf(after), usedBefore, -1));
+  return excesses(quotas, state.indexes.projectUse(project).used, plus(useOf(after), usedBefore, -1));
 }
 
 /**
  * The message for a VM that may not start because its build exceeds a quota. Before command format 7, a rule of `apply`
  * compares this text.
  */
-export function builtOverQuotaText(state: ClusterState, vmName: string, exceeded: readonly Excess[]): string {
+export function builtOverQuotaText(vmName: string, exceeded: readonly Excess[]): string {
   const project = projectOf(vmName);
-  const wayOut = inForce(state, 6) ? 'start it again after an admin has run' : 'raise it and start the VM again';
+  const wayOut = 'start it again after an admin has run';
   return `turned out larger than was asked for: ${excessText(project, exceeded)}; ${wayOut}: ${raiseCommand(project, exceeded)}`;
 }
 

@@ -7,7 +7,6 @@ import { z } from 'zod';
 import { flakeRefSchema, labelsSchema, nameSchema } from '../../model/names.ts';
 import { ROLLOUT_HOSTS_MAX, rolloutSpecSchema } from '../../model/rollout/rollout.ts';
 import { rolloutModeSchema, systemPathSchema } from '../../model/rollout/rollout-host.ts';
-import { since } from '../../model/since.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
@@ -38,9 +37,9 @@ export const rolloutReportSchema = z.discriminatedUnion('type', [
   /**
    * The host's build has failed for a reason that may be transient, and it retries. Only for the rollout of a follow.
    */
-  since(8, 'refuse', z.strictObject({ type: z.literal('retrying'), message })),
+  z.strictObject({ type: z.literal('retrying'), message }),
   /** Somebody has switched the host to another system since its build. Only for the rollout of a follow. */
-  since(8, 'refuse', z.strictObject({ type: z.literal('drifted'), from: systemPathSchema })),
+  z.strictObject({ type: z.literal('drifted'), from: systemPathSchema }),
   /** The new system has passed its checks. The host asks to keep it. */
   z.strictObject({ type: z.literal('passed'), token: index }),
   /**
@@ -54,7 +53,7 @@ export const rolloutReportSchema = z.discriminatedUnion('type', [
     message,
     interrupted: z.literal(true).optional(),
     /** The host has kept its new system, and its hook has failed. */
-    ill: since(6, 'omit', z.literal(true).optional()),
+    ill: z.literal(true).optional(),
   }),
   /** The host runs the new system, but no longer passes its health checks. */
   z.strictObject({ type: z.literal('ill'), message }),
@@ -73,25 +72,21 @@ export const rolloutControlSchema = z.discriminatedUnion('type', [
   /** Hosts have failed, so a user must decide. */
   z.strictObject({ type: z.literal('pause'), message }),
   /** The only voter is the next host to update, so its vote should move to another host. */
-  since(6, 'refuse', z.strictObject({ type: z.literal('yield'), hostId })),
+  z.strictObject({ type: z.literal('yield'), hostId }),
   /** Moves a VM to a host that has rebooted. */
-  since(6, 'refuse', z.strictObject({ type: z.literal('send'), hostId, name: vmNameSchema, uid, epoch })),
+  z.strictObject({ type: z.literal('send'), hostId, name: vmNameSchema, uid, epoch }),
   /** The VMs of a host that has rebooted are ready, and have returned as far as they will. */
-  since(6, 'refuse', z.strictObject({ type: z.literal('settle'), hostId })),
+  z.strictObject({ type: z.literal('settle'), hostId }),
   /**
    * The rollout has waited too long: `vms` are not ready in time, or a set cannot spare the VMs of `hostId` for its
    * reboot. A user must decide.
    */
-  since(
-    6,
-    'refuse',
-    z.strictObject({
-      type: z.literal('overdue'),
-      vms: z.array(vmNameSchema).max(OVERDUE_MAX),
-      hostId: hostId.optional(),
-      message,
-    }),
-  ),
+  z.strictObject({
+    type: z.literal('overdue'),
+    vms: z.array(vmNameSchema).max(OVERDUE_MAX),
+    hostId: hostId.optional(),
+    message,
+  }),
   /** All hosts have finished. */
   z.strictObject({ type: z.literal('finish') }),
 ]);

@@ -6,7 +6,6 @@ import { DRAIN_PARALLEL, isDraining } from '../../model/host/drain.ts';
 import type { Host } from '../../model/host/host.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
 import { applyHostDrain, cancelDrainMoves } from '../host/drain.ts';
-import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { hostsOf } from './guard.ts';
 
@@ -24,7 +23,6 @@ export function startDrain(tx: Transaction, { name, cordonedSinceMs }: Host, sec
  * Ends the drains of a rollout that pauses. Their hosts stay cordoned. A host that a user has cordoned is left alone.
  */
 export function suspendDrains(tx: Transaction, rollout: Rollout): void {
-  if (!inForce(tx.state, 6)) return;
   for (const { step, drained, hostId } of hostsOf(tx.state, rollout)) {
     const host = tx.state.host(hostId);
     if (step !== 'draining' || drained !== true || host?.drain === undefined) continue;
@@ -36,7 +34,6 @@ export function suspendDrains(tx: Transaction, rollout: Rollout): void {
 
 /** Restarts the drains of a resumed rollout, each with its full timeout. */
 export function resumeDrains(tx: Transaction, rollout: Rollout): void {
-  if (!inForce(tx.state, 6)) return;
   for (const record of hostsOf(tx.state, rollout)) {
     const host = tx.state.host(record.hostId);
     if (record.step !== 'draining' || host === undefined || isDraining(host.drain)) continue;

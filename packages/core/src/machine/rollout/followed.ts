@@ -2,11 +2,10 @@
  * Rules for rollouts that a follow has started. The follow blocks their hosts while it is paused or its maintenance
  * window is closed.
  */
-import { type DeployingFollow, goesBack, isChanging, UNATTENDED_SINCE } from '../../model/follow/follow.ts';
+import { type DeployingFollow, goesBack, isChanging } from '../../model/follow/follow.ts';
 import { isWithin } from '../../model/follow/window.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
 import type { RolloutHost } from '../../model/rollout/rollout-host.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /**
@@ -23,7 +22,7 @@ export function followOf(state: ClusterState, { createdIndex }: Rollout): Deploy
 /** Whether a rollout recovers from transient faults by itself, because a follow runs it and no user watches. */
 export function isUnattended(state: ClusterState, rollout: Rollout): boolean {
   const isOpen = rollout.state === 'planned' || rollout.state === 'running';
-  return isOpen && inForce(state, UNATTENDED_SINCE) && followOf(state, rollout) !== undefined;
+  return isOpen && followOf(state, rollout) !== undefined;
 }
 
 /**

@@ -10,7 +10,6 @@ import { firstFew } from '../../base/first-few.ts';
 import type { Host } from '../../model/host/host.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
 import { isTaken, type RolloutHost } from '../../model/rollout/rollout-host.ts';
-import { inForce } from '../in-force.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 
@@ -86,7 +85,7 @@ export function hasOtherMembers(state: ClusterState, host: Host): boolean {
 
 /** Why the vote of `host` has to move before a rollout takes it, in one line; undefined when it need not. */
 export function whyOnlyVoter(state: ClusterState, host: Host): string | undefined {
-  if (host.membership !== 'voter' || !inForce(state, 6)) return undefined;
+  if (host.membership !== 'voter') return undefined;
   const others = [...state.hosts()].filter((other) => isOtherMember(other, host));
   if (others.length === 0 || others.some(({ membership }) => membership === 'voter')) return undefined;
   const onlyVoterText = `${host.name} is the only voter`;

@@ -8,10 +8,10 @@ import { applyRolloutCreate, applyRolloutSet } from './rollout.ts';
 export const ROLLOUT = kind({
   commands: ROLLOUT_COMMANDS,
   rules: {
-    rolloutCreate: { since: 3, needs: 'govern', apply: applyRolloutCreate },
-    rolloutSet: { since: 3, needs: 'govern', apply: applyRolloutSet },
-    rolloutReport: { since: 3, needs: 'host', apply: applyRolloutReport },
-    rolloutControl: { since: 3, needs: 'server', apply: applyRolloutControl },
+    rolloutCreate: { needs: 'govern', apply: applyRolloutCreate },
+    rolloutSet: { needs: 'govern', apply: applyRolloutSet },
+    rolloutReport: { needs: 'host', apply: applyRolloutReport },
+    rolloutControl: { needs: 'server', apply: applyRolloutControl },
   },
   invariants: { all: checkRollouts, step: checkRolloutStep },
 });

@@ -6,7 +6,6 @@
 import type { Host } from '../../model/host/host.ts';
 import { type Rollout, shareOf } from '../../model/rollout/rollout.ts';
 import { isTaken, type RolloutHost } from '../../model/rollout/rollout-host.ts';
-import { inForce } from '../in-force.ts';
 import { whyNoSlot } from '../lock/slots.ts';
 import { netbootBlocker } from '../netboot/trials.ts';
 import { memo } from '../state/memo.ts';
@@ -119,7 +118,6 @@ export function whyNotSwitch(
   host: Host,
   lost: readonly number[],
 ): string | undefined {
-  if (!inForce(state, 6)) return whyNeeded(state, host, lost);
   if (rollout.state === 'paused') return 'the rollout is paused';
   const blockReason = followBlocker(state, rollout, record) ?? whyRolloutIsBlocked(state, rollout);
   if (blockReason !== undefined) return blockReason;

@@ -7,7 +7,6 @@ import type { Host } from '../../model/host/host.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';
 import { hasNewSystem, isHostDone, ROLLOUT_VMS_MAX, type RolloutHost } from '../../model/rollout/rollout-host.ts';
 import { isHalted, type Vm } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import { isAvailable } from '../set/progress.ts';
 import { isServing, type SpareBlocker, spareBlocker } from '../set/spare.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -27,7 +26,7 @@ export function listedVms(state: ClusterState, { vms = [] }: RolloutHost): Vm[] 
  * system.
  */
 export function withReadyVms(state: ClusterState, one: RolloutHost): Pick<RolloutHost, 'vms'> {
-  if (!inForce(state, 6) || one.way !== 'reboot' || state.vmCount === 0) return {};
+  if (one.way !== 'reboot' || state.vmCount === 0) return {};
   const ready = [...state.vmsOnHost(one.hostId)].filter((vm) => isServing(state, vm));
   const vms = [...new Set([...listedVms(state, one), ...ready])].map(({ name, uid }) => ({ name, uid }));
   return { vms: vms.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, ROLLOUT_VMS_MAX) };

@@ -8,12 +8,12 @@ import { applyHostSealKeys, applySecretRecovery, applySecretWrap } from './wraps
 export const SECRET = kind({
   commands: SECRET_COMMANDS,
   rules: {
-    secretSet: { since: 4, needs: 'write', apply: applySecretSet },
-    secretDelete: { since: 4, needs: 'write', apply: applySecretDelete },
-    secretDeliver: { since: 4, needs: 'govern', apply: applySecretDeliver },
-    secretRecovery: { since: 4, needs: 'govern', apply: applySecretRecovery },
-    secretWrap: { since: 4, needs: 'server', apply: applySecretWrap },
-    hostSealKeys: { since: 4, needs: 'host', apply: applyHostSealKeys },
+    secretSet: { needs: 'write', apply: applySecretSet },
+    secretDelete: { needs: 'write', apply: applySecretDelete },
+    secretDeliver: { needs: 'govern', apply: applySecretDeliver },
+    secretRecovery: { needs: 'govern', apply: applySecretRecovery },
+    secretWrap: { needs: 'server', apply: applySecretWrap },
+    hostSealKeys: { needs: 'host', apply: applyHostSealKeys },
   },
   invariants: { all: checkSecrets },
 });

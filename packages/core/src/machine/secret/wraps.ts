@@ -5,7 +5,6 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import { EXPOSED_BY_MAX, SECRET_HOSTS_MAX, type Secret } from '../../model/secret/secret.ts';
-import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -79,7 +78,7 @@ export function exposeSecrets(tx: Transaction, host: Host): void {
   for (const secret of [...tx.state.table('secret').all()]) {
     const mayKnowValue = secret.toldHostIds.includes(host.id);
     // `droppedHosts` keeps the names of removed hosts that got the secret as a file, until a user decides about them.
-    const isDropped = secret.hosts !== 'all' && secret.hosts.includes(host.name) && inForce(tx.state, 7);
+    const isDropped = secret.hosts !== 'all' && secret.hosts.includes(host.name);
     const next: Secret = {
       ...secret,
       ...wrapsWithoutHost(secret, host),

@@ -15,13 +15,13 @@ import { applyVmSetStep } from './step.ts';
 export const VM_SET = kind({
   commands: VM_SET_COMMANDS,
   rules: {
-    vmSetCreate: { since: 2, needs: 'write', apply: applyVmSetCreate },
-    vmSetScale: { since: 2, needs: 'write', apply: applyVmSetScale },
-    vmSetUpdate: { since: 2, needs: 'write', apply: applyVmSetUpdate },
-    vmSetRollback: { since: 2, needs: 'write', apply: applyVmSetRollback },
-    vmSetRun: { since: 2, needs: 'operate', apply: applyVmSetRun },
-    vmSetDelete: { since: 2, needs: 'write', apply: applyVmSetDelete },
-    vmSetStep: { since: 2, needs: 'server', apply: applyVmSetStep },
+    vmSetCreate: { needs: 'write', apply: applyVmSetCreate },
+    vmSetScale: { needs: 'write', apply: applyVmSetScale },
+    vmSetUpdate: { needs: 'write', apply: applyVmSetUpdate },
+    vmSetRollback: { needs: 'write', apply: applyVmSetRollback },
+    vmSetRun: { needs: 'operate', apply: applyVmSetRun },
+    vmSetDelete: { needs: 'write', apply: applyVmSetDelete },
+    vmSetStep: { needs: 'server', apply: applyVmSetStep },
   },
   invariants: { all: checkSets },
 });

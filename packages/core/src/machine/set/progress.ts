@@ -18,7 +18,6 @@ import {
 } from '../../model/set/vm-set.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { imageRefusal } from '../image/uses.ts';
-import { inForce } from '../in-force.ts';
 import { vmSetQuotaExcess } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectivePhase } from '../vm/effective.ts';
@@ -91,8 +90,8 @@ function isUndisturbed(vm: Vm): boolean {
  * Whether the VM was available at its host's last report, even if that host is unreachable now. Always false before
  * command format 6.
  */
-function wasAvailable(state: ClusterState, vm: Vm): boolean {
-  if (vm.assignment === null || !isUndisturbed(vm) || !inForce(state, 6)) return false;
+function wasAvailable(vm: Vm): boolean {
+  if (vm.assignment === null || !isUndisturbed(vm)) return false;
   return vm.status.phase === 'running';
 }
 
@@ -110,7 +109,7 @@ function placeOf(state: ClusterState, set: VmSet, ordinal: number): Place {
     vm: found,
     taken: false,
     available,
-    mayServe: available || wasAvailable(state, found),
+    mayServe: available || wasAvailable(found),
     unproven: isUnproven(found) || isRestarting(found),
     updated: found.memberOf.template === set.current && !found.deleting,
     restarted: (found.memberOf.restarts ?? 0) >= (set.restarts ?? 0),
@@ -147,7 +146,7 @@ export function setProgress(state: ClusterState, set: VmSet): SetProgress {
 export function revisionForNew(state: ClusterState, set: VmSet, name: string): TemplateRevision | undefined {
   const good = templateRevision(set, set.good);
   const current = templateRevision(set, set.current);
-  if (good === undefined || current?.outcome !== 'pending' || !inForce(state, 7)) return good;
+  if (good === undefined || current?.outcome !== 'pending') return good;
   const spec = memberSpec(set.name, good.template);
   const refusal = specRefusal(state, name, spec, set.name) ?? imageRefusal(state, name, specImages(spec));
   return refusal === undefined ? good : current;

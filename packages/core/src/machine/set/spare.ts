@@ -6,7 +6,6 @@ import { firstFew } from '../../base/first-few.ts';
 import type { MoveCause } from '../../model/move/move.ts';
 import { isMember, memberName, type VmSet } from '../../model/set/vm-set.ts';
 import type { Vm, VmPhase } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import { isRebooting } from '../rollout/guard.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectivePhase } from '../vm/effective.ts';
@@ -92,7 +91,6 @@ export function spareBlocker(
   countsAsDown: (vm: Vm) => boolean = ({ moving }) => moving !== undefined,
   isUp = isServing,
 ): SpareBlocker | undefined {
-  if (!inForce(state, 6)) return undefined;
   const stopping = new Map<VmSet, string[]>();
   for (const vm of vms) {
     const set = setOf(state, vm);

@@ -68,7 +68,7 @@ function createMember(tx: Transaction, cluster: Cluster, set: VmSet, ordinal: nu
   if (draft.type === 'there') return unchanged();
   tx.put({ ...cluster, nextVmOrdinal: draft.nextVmOrdinal });
   applyAddressDraft(tx, draft.addresses);
-  if (inForce(tx.state, 6)) for (const volume of draft.taken) tx.delete(volume);
+  for (const volume of draft.taken) tx.delete(volume);
   const restarts = set.restarts === undefined ? {} : { restarts: set.restarts };
   tx.put({ ...draft.vm, memberOf: { set: set.name, uid: set.uid, ordinal, template: revision.number, ...restarts } });
   tx.event({ kind: 'vm', name }, 'Created', `created for the set ${set.name}, revision ${revision.number}`);

@@ -6,7 +6,6 @@ import { moveOf } from '../../model/move/move.ts';
 import { holds } from '../../model/snapshot/snapshot.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { poolAbilities } from '../../model/volume/pool.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { volumesToCopy } from '../volume/volumes.ts';
 import { snapshotsOf } from './find.ts';
@@ -20,7 +19,7 @@ import { snapshotProblem } from './request.ts';
 export function moveSnapshotStep(state: ClusterState, vm: Vm): 'due' | 'sending' | 'over' {
   const move = moveOf(vm);
   const target = state.host(move?.targetId);
-  if (move?.step !== 'prepare' || move.live !== undefined || target === undefined || !inForce(state, 5)) return 'over';
+  if (move?.step !== 'prepare' || move.live !== undefined || target === undefined) return 'over';
   const volumes = volumesToCopy(vm, target.id);
   const [first] = volumes;
   const canHold = volumes.every(({ pool }) => (poolAbilities(target, pool)?.snapshots ?? 'none') !== 'none');

@@ -5,7 +5,6 @@
 
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
-import { since } from '../../model/since.ts';
 import { momentSchema, percentSchema, quiesceSchema } from '../../model/snapshot/snapshot.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { REPLICAS_MAX } from '../../model/volume/protection.ts';
@@ -17,7 +16,7 @@ const id = snapshotIdSchema;
  * With this flag, a VM that should run shuts down for the restore and starts again. The command's result then includes
  * `stops`.
  */
-const restart = since(8, 'refuse', z.literal(true).optional());
+const restart = z.literal(true).optional();
 /** `as` names the snapshot. */
 const snapshotOptions = { as: nameSchema.optional(), quiesce: quiesceSchema };
 
@@ -97,15 +96,11 @@ export const SNAPSHOT_COMMANDS = [
      * Set if the host has only a view: a temporary point-in-time image that the running QEMU serves, and that is not a
      * copy of the data.
      */
-    isView: since(8, 'refuse', z.literal(true).optional()),
-    used: since(
-      6,
-      'omit',
-      z
-        .array(z.strictObject({ uid: volumeUidSchema, mib: z.int().min(0) }))
-        .max(16)
-        .optional(),
-    ),
+    isView: z.literal(true).optional(),
+    used: z
+      .array(z.strictObject({ uid: volumeUidSchema, mib: z.int().min(0) }))
+      .max(16)
+      .optional(),
   }),
   /** The host cannot take a snapshot. */
   z.strictObject({ type: z.literal('snapshotFailed'), hostId, id, failure: z.string().max(256) }),
@@ -121,9 +116,9 @@ export const SNAPSHOT_COMMANDS = [
     since: z.int().min(1),
     problem: z.string().max(256).optional(),
     /** Set when the problem is a lack of disk space. */
-    isFull: since(6, 'omit', z.literal(true).optional()),
+    isFull: z.literal(true).optional(),
     /** The progress of the copy if `problem` is set, otherwise the progress of a replica's comparison. */
-    percent: since(8, 'omit', percentSchema.optional()),
+    percent: percentSchema.optional(),
   }),
   /** A holder no longer finds a snapshot, or has found it again. */
   z.strictObject({ type: z.literal('snapshotSeen'), hostId, id, isThere: z.boolean() }),

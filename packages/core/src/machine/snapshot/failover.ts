@@ -16,7 +16,6 @@ import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { poolAbilities } from '../../model/volume/pool.ts';
 import { FULL_HOSTS_MAX } from '../../model/volume/protection.ts';
 import { awaitedHosts } from '../host/awaited.ts';
-import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { loadsWithout } from '../move/moving.ts';
 import { assign } from '../placement/assign.ts';
@@ -42,7 +41,7 @@ export function replicaHostProblem(state: ClusterState, vm: Vm, host: Host): str
   for (const { pool } of vmVolumes(vm)) {
     const snapshotAbility = poolAbilities(host, pool)?.snapshots ?? 'none';
     if (snapshotAbility === 'none') return `has no pool ${pool} that can hold snapshots`;
-    if (poolEngine(host, pool) !== undefined && inForce(state, 7)) return `mirrors its pool ${pool}`;
+    if (poolEngine(host, pool) !== undefined) return `mirrors its pool ${pool}`;
   }
   const volatile = volatileProblem(host, vmVolumes(vm));
   if (volatile !== undefined) return volatile;
@@ -65,7 +64,7 @@ function mayStillRunProblem(state: ClusterState, vm: Vm): string | undefined {
   if (vm.deleting) return 'it is being deleted';
   // A VM loses its host only when the lease has ended, the host has confirmed it, or a user has removed the host.
   if (assignment === null || notStoppedRefusal(state, vm, '') === undefined) return undefined;
-  if (inForce(state, 6) && isStoppedOnUnreachableHost(state, vm)) return undefined;
+  if (isStoppedOnUnreachableHost(state, vm)) return undefined;
   const host = state.host(assignment.hostId);
   if (host?.reachable === true) {
     return `its host ${host.name} is up. To move it without loss: \`n3xctl vm migrate ${name}\`. If its disk is lost, stop the VM first`;
@@ -202,8 +201,9 @@ export function applyVmUseReplica(tx: Transaction, command: SnapshotCommand<'vmU
   const phase = vm.power === 'running' ? 'pending' : 'stopped';
   const unassigned = tx.putVmStatus({ ...withReplaced(vm, replaced), assignment: null }, { ...status, phase });
   // `untilMs` is the time of the last write that may be lost. It stays between the snapshot and now.
-  const lostWrites = choice.lossMs > 0 &&
-    inForce(tx.state, 8) && { untilMs: Math.min(snapshot.atMs + choice.lossMs, Math.max(snapshot.atMs, tx.atMs)) };
+  const lostWrites = choice.lossMs > 0 && {
+    untilMs: Math.min(snapshot.atMs + choice.lossMs, Math.max(snapshot.atMs, tx.atMs)),
+  };
   const kept = storeReplacedAndFetch(tx, name, replaced, { by: 'failover', snapshot, ...lostWrites });
   const age = choice.lossMs === 0 ? 'has all its data' : `is ${roughDuration(choice.lossMs)} old`;
   const keptText = kept.length === 0 ? '' : `; its old volumes stay on ${from} as ${kept.join(', ')}`;

@@ -11,7 +11,6 @@ import { retained } from '../../model/snapshot/retention.ts';
 import { hasViewed, holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
 import { DEFAULT_RETENTION } from '../../model/volume/protection.ts';
 import { lineOf } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { volumeOf } from '../volume/volume-of.ts';
 import { holdersOf, type OwnedVolume, snapshotsOf, volumesOf } from './find.ts';
@@ -151,7 +150,7 @@ export function heldOnlyBy(state: ClusterState, hostId: number): string[] {
     const isUserOrScheduled = snapshot.purpose === 'user' || snapshot.purpose === 'schedule';
     if (isUserOrScheduled && isOnlyThisHost(holdersOf(state, snapshot)))
       found.add(`snapshot ${snapshot.name} of ${snapshot.vm}`);
-    if (inForce(state, 6) && isOnlyThisHost(holdersOf(state, snapshot))) {
+    if (isOnlyThisHost(holdersOf(state, snapshot))) {
       for (const uid of state.indexes.snapshots.usersOf(id)) {
         const origin = volumeOf(state, uid)?.volume.origin;
         if (origin?.type === 'snapshot' && origin.snapshot === id) found.add(`the data for restoring volume ${uid}`);

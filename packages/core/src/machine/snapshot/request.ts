@@ -21,7 +21,6 @@ import { poolAbilities, poolFailure } from '../../model/volume/pool.ts';
 import { unsavedPlaces } from '../../model/volume/vm-data.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
-import { inForce } from '../in-force.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -66,7 +65,7 @@ function isStopped(state: ClusterState, vm: Vm): boolean {
  * guest may be writing. The pool then needs instant snapshots, because each snapshot would otherwise be a full copy.
  */
 export function poolProblem(state: ClusterState, volume: VmVolume, runs: boolean): string | undefined {
-  if (volume.mirror === undefined || !inForce(state, 7)) return abilityProblem(state, volume, runs);
+  if (volume.mirror === undefined) return abilityProblem(state, volume, runs);
   return `pool ${volume.pool} is mirrored, and has no instant snapshots for replicas and schedules: schedule backups`;
 }
 
@@ -82,9 +81,7 @@ function abilityProblem(state: ClusterState, { place, pool }: VmVolume, runs: bo
   if (abilities.snapshots === 'none')
     return `${where} cannot take snapshots: ${abilities.note ?? `it is on ${abilities.backend}`}`;
   if (abilities.snapshots === 'instant' || !runs) return undefined;
-  const problem = inForce(state, 6)
-    ? 'has no instant snapshots for replicas and schedules: schedule backups'
-    : 'cannot take snapshots of a running VM: stop the VM';
+  const problem = 'has no instant snapshots for replicas and schedules: schedule backups';
   return `${where} is on ${abilities.backend}, which ${problem}, or use ${BETTER_POOL}`;
 }
 
@@ -95,7 +92,7 @@ function abilityProblem(state: ClusterState, { place, pool }: VmVolume, runs: bo
 export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): string | undefined {
   const host = state.host(volume.place?.hostId);
   const abilities = host && poolAbilities(host, volume.pool);
-  if (abilities?.snapshots !== 'copy' || !inForce(state, 6)) return abilityProblem(state, volume, true);
+  if (abilities?.snapshots !== 'copy') return abilityProblem(state, volume, true);
   const failed = abilityProblem(state, volume, false);
   if (failed !== undefined) return failed;
   const { source } = vm.spec;

@@ -21,25 +21,18 @@ import {
   volumeUid,
   withoutPoolMove,
 } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import { withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
+import { isSuperseded } from '../state/unused-data.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { differsOnlyInVolumes } from '../vm/rollback.ts';
 import { draftUpdate, putUpdate } from '../vm/update.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
-import {
-  countsByData,
-  detachedEmptyMib,
-  failureProblem,
-  freeMib,
-  moreRoomText,
-  spaceShortage,
-} from '../volume/room.ts';
+import { detachedEmptyMib, failureProblem, freeMib, moreRoomText, spaceShortage } from '../volume/room.ts';
 import { dataFits, type RestoredVolume } from '../volume/thin.ts';
 import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
 import { toVmVolume, volumeSpecs } from '../volume/volumes.ts';
@@ -197,7 +190,7 @@ function planInPlace(
   // data counts.
   const extraSpace = volumes.map((volume) => {
     const stored = tx.state.table('volume').get(volume.uid);
-    const hasNoReservation = stored !== undefined && countsByData(tx.state, stored);
+    const hasNoReservation = stored !== undefined && isSuperseded(stored);
     return { pool: volume.pool, sizeMib: hasNoReservation ? volume.sizeMib : usedMib(volume) };
   });
   // A pool that an earlier restore has overcommitted has no unreserved space, so there it is enough that the data fits.
@@ -205,7 +198,7 @@ function planInPlace(
     .filter(({ pool }) => (freeMib(tx.state, host, pool) ?? 0) < 0)
     .map((volume) => ({ ...volume, dataMib: usedMib(volume) }));
   const problem =
-    restoreSpaceProblem(tx.state, host, inForce(tx.state, 6) ? extraSpace : volumes, onOvercommittedPools) ??
+    restoreSpaceProblem(tx.state, host, extraSpace, onOvercommittedPools) ??
     peerProblem(tx.state, host, volumes, vm && withoutVolumes(vm, volumes));
   return problem === undefined ? replaced : refuse(snapshot, problem);
 }
@@ -225,9 +218,9 @@ export function restoreSpaceProblem(
   const broken = failureProblem(host, needed);
   if (broken !== undefined) return `${host.name} ${broken}`;
   const spareMib = (pool: string): number =>
-    detachedEmptyMib(state, host, pool, (one) => one.replaced !== undefined && !countsByData(state, one));
+    detachedEmptyMib(state, host, pool, (one) => one.replaced !== undefined && !isSuperseded(one));
   const lacking = needed.filter(({ pool }) => !dataFits(state, host, pool, thin));
-  const lackOfSpace = spaceShortage(state, host, lacking, inForce(state, 6) ? spareMib : undefined);
+  const lackOfSpace = spaceShortage(state, host, lacking, spareMib);
   return (
     lackOfSpace &&
     `${keepsData ? 'the current data is kept beside it, and ' : ''}${host.name} ${lackOfSpace}. ${roomAdvice(host)}`
@@ -360,13 +353,12 @@ function wasAddedAfter(volume: VmVolume, { id, parts }: Snapshot, past: PastRevi
 }
 
 /** The volumes that a restore of a whole VM replaces: all but those that the VM or its build did not have then. */
-function volumesToRestore(state: ClusterState, vm: Vm, snapshot: Snapshot): VmVolume[] {
+function volumesToRestore(vm: Vm, snapshot: Snapshot): VmVolume[] {
   // `of` is the state of the VM at the snapshot.
   const build = snapshot.of?.uid === vm.uid ? snapshot.of.build : undefined;
   const past = vm.revisions?.find(({ generation }) => generation === build);
   const places = past?.evaluated?.places;
-  const isAdded = (volume: VmVolume) =>
-    build !== undefined && inForce(state, 8) && wasAddedAfter(volume, snapshot, past);
+  const isAdded = (volume: VmVolume) => build !== undefined && wasAddedAfter(volume, snapshot, past);
   // A volume is `declared` if the VM's own Nix code defines it. It is new if the old build had no data at its path or
   // mount point.
   const isNewInBuild = ({ declared }: VmVolume) =>
@@ -379,8 +371,8 @@ function volumesToRestore(state: ClusterState, vm: Vm, snapshot: Snapshot): VmVo
 }
 
 /** Whether a snapshot can restore a whole VM. */
-export function canRestoreWholeVm(state: ClusterState, snapshot: Snapshot, vm: Vm): boolean {
-  const volumes = volumesToRestore(state, vm, snapshot);
+export function canRestoreWholeVm(snapshot: Snapshot, vm: Vm): boolean {
+  const volumes = volumesToRestore(vm, snapshot);
   return volumes.length > 0 && volumes.every((volume) => partOf(snapshot, volume) !== undefined);
 }
 
@@ -390,7 +382,7 @@ export function restoreWhole(tx: Transaction, command: SnapshotCommand<'vmRestor
   if (vm === undefined) return unknownVm(command.name);
   const snapshot = tx.state.table('snapshot').get(command.snapshot);
   if (snapshot === undefined) return unknownSnapshot(command.snapshot);
-  const volumes = volumesToRestore(tx.state, vm, snapshot);
+  const volumes = volumesToRestore(vm, snapshot);
   const restore = { snapshot, volumes, isTrial };
   const lacking = volumes.find((volume) => partOf(snapshot, volume) === undefined);
   if (lacking !== undefined || volumes.length === 0) {
@@ -417,7 +409,7 @@ export function restoreWhole(tx: Transaction, command: SnapshotCommand<'vmRestor
       'restore only the data with --keep-build, or one volume with `n3xctl snapshot restore VM/VOLUME SNAPSHOT`';
     return refuse(snapshot, `VM ${vm.name} cannot roll back to the build that it had then: ${wayOut}`);
   }
-  if (differsOnlyInVolumes(tx.state, vm, past)) return restoreVm(tx, vm, restore);
+  if (differsOnlyInVolumes(vm, past)) return restoreVm(tx, vm, restore);
   const draft = draftUpdate(tx, vm, { spec: past.spec, restores: past });
   if ('refusal' in draft) return draft.refusal;
   const verdict = restoreVm(tx, vm, restore, draft.vm);

@@ -4,7 +4,6 @@ import { reconcileSnapshots, snapshotBlocker } from '../../host/snapshots/reconc
 import { reconcileChanges } from '../../host/volumes/changes.ts';
 import { volumeBlocker } from '../../host/volumes/start-blocker.ts';
 import { moveSnapshotStep } from './before-move.ts';
-import { snapshotProblem } from './request.ts';
 import { DataCluster, said } from './test-cluster.ts';
 
 const EXT4 = { backend: 'ext4', snapshots: 'copy', changes: false } as const;
@@ -56,15 +55,6 @@ t.test('a snapshot that is deleted during its copy is dropped at once', async (t
   const input = { state, hostId: 1, observed: new Map(), trouble: () => undefined };
   const { actions } = reconcileSnapshots({ ...input, running: new Map([['s3', 'take']]) });
   t.same(actions, [{ type: 'drop', id: 's3' }]);
-});
-
-t.test('without reflinks, a VM must be stopped until all hosts are upgraded', async (t) => {
-  const lab = new DataCluster({}, EXT4);
-  if (lab.state.cluster !== undefined) lab.state.put({ ...lab.state.cluster, commandFormat: 5 });
-  t.match(
-    snapshotProblem(lab.state, { vm: lab.db, purpose: 'backup' }),
-    /^pool default of n1 is on ext4, which cannot take snapshots of a running VM: stop the VM, or use a pool on XFS, btrfs, ZFS or LVM thin$/,
-  );
 });
 
 t.test('without reflinks, other hypervisors must be stopped', async (t) => {

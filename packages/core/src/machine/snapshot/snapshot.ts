@@ -5,7 +5,6 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Holder, holds, isPending, type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
 import { snapshotsInUse } from '../backup/bases.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
@@ -119,7 +118,7 @@ export function applySnapshotFetched(tx: Transaction, command: SnapshotCommand<'
     ...(percent !== undefined && { copiedPercent: percent }),
   };
   tx.put({ ...snapshot, targets: snapshot.targets.map((one) => (one === target ? next : one)) });
-  if (target.problem === undefined && (problem !== '' || !inForce(tx.state, 8))) {
+  if (target.problem === undefined && problem !== '') {
     const message = `${host.name} cannot copy ${snapshotText(snapshot)}, and keeps trying: ${problem}`;
     tx.event(aboutSnapshot(snapshot), 'SnapshotNotCopied', message, 'warning');
   }
@@ -178,7 +177,7 @@ function deleteProblem(state: ClusterState, snapshot: Snapshot): string | undefi
   const image = state.indexes.images.madeFrom(id);
   if (image !== undefined) return `image ${image} is being made from it`;
   // An idle backup snapshot may be deleted. It is only the base of the next backup, which then reads more.
-  if (purpose === 'backup' && inForce(state, 6) && !snapshotsInUse(state).has(id)) return undefined;
+  if (purpose === 'backup' && !snapshotsInUse(state).has(id)) return undefined;
   if (purpose === 'move' || purpose === 'backup') return `it belongs to a ${purpose}, and is deleted when that ends`;
   const owner = volumesOf(state, snapshot).find(({ vm }) => vm?.replication !== undefined);
   if (purpose !== 'replica' || owner === undefined) return undefined;

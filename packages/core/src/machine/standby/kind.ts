@@ -1,5 +1,5 @@
 /** Applies the leader's choices of standby hosts, and the reports of the chosen hosts. */
-import { problemWith, STANDBY_SINCE } from '../../model/standby/standby.ts';
+import { problemWith } from '../../model/standby/standby.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import { kind } from '../kind.ts';
@@ -69,7 +69,7 @@ function applyStandbyReport(tx: Transaction, { hostId, reports }: StandbyCommand
 export const STANDBY = kind({
   commands: STANDBY_COMMANDS,
   rules: {
-    standbyChoose: { since: STANDBY_SINCE, needs: 'server', apply: applyStandbyChoose },
-    standbyReport: { since: STANDBY_SINCE, needs: 'host', apply: applyStandbyReport },
+    standbyChoose: { needs: 'server', apply: applyStandbyChoose },
+    standbyReport: { needs: 'host', apply: applyStandbyReport },
   },
 });

@@ -15,7 +15,6 @@ import {
   principalOf,
   USER_KEYS_MAX,
 } from '../../model/user/user.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
@@ -96,7 +95,7 @@ export function applyKeyCreate(tx: Transaction, command: UserCommand<'keyCreate'
   }
   const refusal = cannotGive(tx, grant) ?? addKeyRefusal(tx, secretHash, user);
   if (refusal !== undefined) return refusal;
-  const fullName = inForce(tx.state, 6) ? fullKeyName(command) : name;
+  const fullName = fullKeyName(command);
   const former = machineKey(tx.state, fullName);
   if (former !== undefined && former.expiresAtMs > tx.atMs) return nameTakenRefusal(tx, name, former);
   // Reuse the name of the expired key. Otherwise take the short name if it is free.

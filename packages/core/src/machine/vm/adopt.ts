@@ -8,7 +8,6 @@ import { isArriving } from '../../model/move/live.ts';
 import { isRenaming } from '../../model/vm/vm.ts';
 import { UNKNOWN_PLACE } from '../../model/volume/data-place.ts';
 import { declaredVolumes } from '../../model/volume/vm-data.ts';
-import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { applyAddressDraft } from '../network/address-allocation.ts';
 import { decision, unfit } from '../placement/assign.ts';
@@ -96,7 +95,7 @@ export function applyVmRelease(tx: Transaction, command: VmCommand<'vmRelease'>)
   }
   if (declaredVolumes(vm).length > 0) return releaseDeclared(tx, vm);
   // If its host is lost now, the VM ends like a deleted one.
-  tx.put({ ...(inForce(tx.state, 8) ? keepingVolumes(vm) : vm), deleting: true, releasing: true });
+  tx.put({ ...keepingVolumes(vm), deleting: true, releasing: true });
   tx.event({ kind: 'vm', name }, 'ReleaseRequested', 'to be handed back on its host as it is');
   return done({ hostId: vm.assignment.hostId, epoch: vm.assignment.epoch });
 }

@@ -89,7 +89,7 @@ function copyProblem(state: ClusterState, host: Host, volumes: readonly VmVolume
     const where = `the pool ${pool} of ${host.name}`;
     if ((poolAbilities(host, pool)?.snapshots ?? 'none') === 'none')
       return `${where} cannot hold snapshots: choose another --host`;
-    if (mirror !== undefined && poolEngine(host, pool) !== mirror.engine && inForce(state, 7))
+    if (mirror !== undefined && poolEngine(host, pool) !== mirror.engine)
       return `${where} is no ${mirror.engine} pool: choose another --host`;
   }
   return peerProblem(state, host, volumes);

@@ -17,7 +17,7 @@ import { epoch, hostId, uid } from '../command-fields.ts';
 const PORTS_IN_USE_MAX = 256;
 
 /** Kills the guest without a shutdown. */
-const force = since(7, 'refuse', z.literal(true).optional());
+const force = z.literal(true).optional();
 
 /** A host's verdict on a new build, called the "gate": whether its guest became ready, or has failed to. */
 const gateSchema = z.strictObject({
@@ -64,9 +64,9 @@ export const VM_COMMANDS = [
      * `nextStart`: the changes that need a restart wait. `now`: nothing waits for a start. Absent: pending changes keep
      * waiting, unless this update restarts the guest.
      */
-    when: since(8, 'refuse', z.enum(['nextStart', 'now']).optional()),
+    when: z.enum(['nextStart', 'now']).optional(),
     /** Starts or stops the VM in the same step. */
-    power: since(4, 'refuse', powerSchema.optional()),
+    power: powerSchema.optional(),
     ifModifiedIndex: z.int().optional(),
     /** Like `ifModifiedIndex`, but ignores reports of hosts. */
     ifGeneration: z.int().optional(),
@@ -107,7 +107,7 @@ export const VM_COMMANDS = [
     host: nameSchema.optional(),
     quiesce: quiesceSchema,
     /** Replace the interfaces of the source. */
-    interfaces: since(7, 'refuse', z.array(interfaceSchema).max(INTERFACES_MAX).optional()),
+    interfaces: z.array(interfaceSchema).max(INTERFACES_MAX).optional(),
   }),
   /**
    * Renames a VM. With `force`, it does so even if a collection or a policy names the VM. The result has `notes`, one
@@ -143,7 +143,7 @@ export const VM_COMMANDS = [
     epoch,
     term: z.int().min(1),
     /** The grace period (`--host-loss-grace`) that the leader has waited for. If absent, it is not checked. */
-    graceSeconds: since(6, 'omit', z.int().min(0).optional()),
+    graceSeconds: z.int().min(0).optional(),
   }),
   /** A host reports the state of its VMs. */
   z.strictObject({ type: z.literal('vmReport'), hostId, reports: z.array(vmReportSchema).min(1).max(256) }),

@@ -19,12 +19,8 @@ import type { Transaction } from '../state/transaction.ts';
 export const PLACES_SINCE = 8;
 
 /** The places of a new VM before its first build: those of the volumes that it begins with. */
-export function initialPlaces(
-  state: ClusterState,
-  spec: VmSpec,
-  volumes: readonly DeclaredVolume[],
-): Pick<Vm, 'dataPlaces'> {
-  if (!inForce(state, PLACES_SINCE) || (!hasOwnCode(spec) && volumes.length === 0)) return {};
+export function initialPlaces(spec: VmSpec, volumes: readonly DeclaredVolume[]): Pick<Vm, 'dataPlaces'> {
+  if (!hasOwnCode(spec) && volumes.length === 0) return {};
   return { dataPlaces: volumes.map(({ declared, fsType }) => ({ ...declared, type: placeTypeOf(fsType) })) };
 }
 

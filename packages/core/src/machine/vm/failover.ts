@@ -8,7 +8,6 @@ import { withoutMove } from '../../model/move/move.ts';
 import { takenFrom } from '../../model/vm/frozen.ts';
 import { isFenced, isWatched, type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import { isHostBound } from '../../model/volume/vm-data.ts';
-import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -17,15 +16,6 @@ import { unsettleVolumes } from '../volume/volumes.ts';
 import type { VmCommand } from './commands.ts';
 import { graceSecondsOf } from './grace.ts';
 import { removeVm } from './vm.ts';
-
-/**
- * Whether the fencing watchdog freezes the VM rather than killing it. An n3xd before format 6 would never thaw a guest,
- * and one before format 7 would close the mirrors of a frozen guest.
- */
-export function freezes(state: ClusterState, vm: Vm): boolean {
-  const format = vmVolumes(vm).some(({ mirror }) => mirror !== undefined) ? 7 : 6;
-  return isWatched(vm) && inForce(state, format);
-}
 
 /** Describes what a VM that should run waits for after losing its host. */
 function waitText(state: ClusterState, vm: Vm, from: string): string {
@@ -55,13 +45,9 @@ function unassignLostVm(tx: Transaction, vm: Vm, from: string, isPlanned: boolea
   const why = isPlanned ? `${from} was shut down` : `its lease on ${from} has run out`;
   const message = `${why}${shouldRun ? `: ${waitText(tx.state, vm, from)}` : ''}`;
   // `takenFrom` records the old assignment, so that a frozen process can resume if the VM returns to that host.
-  const former = freezes(tx.state, vm) ? takenFrom(vm) : undefined;
-  const taken: Pick<Vm, 'takenFrom' | 'leaseEndedAtMs'> = former === undefined ? {} : { takenFrom: former };
-  if (inForce(tx.state, 8)) {
-    taken.leaseEndedAtMs = tx.atMs;
-    const { vcpu, memoryMib } = tx.state.indexes.of(vm.assignment?.hostId ?? NONE);
-    if (former !== undefined) taken.takenFrom = { ...former, load: { vcpu, memoryMib } };
-  }
+  const former = isWatched(vm) ? takenFrom(vm) : undefined;
+  const { vcpu, memoryMib } = tx.state.indexes.of(vm.assignment?.hostId ?? NONE);
+  const taken = { ...(former && { takenFrom: { ...former, load: { vcpu, memoryMib } } }), leaseEndedAtMs: tx.atMs };
   tx.putVmStatus(
     { ...unsettleVolumes(rest), assignment: null, ...taken },
     { ...status, phase: shouldRun ? 'pending' : 'stopped', reason: 'HostLost', message },
@@ -100,7 +86,7 @@ export function applyVmFailover(tx: Transaction, command: VmCommand<'vmFailover'
     const message = `VM ${name} may keep running while ${host.name} restarts its n3xd: it fails over if the restart takes too long`;
     return no(ERROR_CODES.conflict, message, { name });
   }
-  if (command.graceSeconds !== undefined && command.graceSeconds < graceSecondsOf(tx.state, vm, host ?? {})) {
+  if (command.graceSeconds !== undefined && command.graceSeconds < graceSecondsOf(vm, host ?? {})) {
     return no(ERROR_CODES.conflict, `VM ${name} has a longer grace period now, and may still be running`, { name });
   }
   unassignLostVm(tx, vm, hostName(host, hostId), host?.guestsOff === true);

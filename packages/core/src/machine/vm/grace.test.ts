@@ -12,7 +12,7 @@ function lab() {
     if (found === undefined) throw new Error('there is no VM');
     return found;
   };
-  const waits = () => graceSecondsOf(cluster.state, now(), cluster.state.host(1) ?? {});
+  const waits = () => graceSecondsOf(now(), cluster.state.host(1) ?? {});
   const update = (hostLossGraceSeconds: number) =>
     cluster.apply({ type: 'vmUpdate', name: 'web', rebuild: false, spec: { ...now().spec, hostLossGraceSeconds } });
   const { uid, assignment } = now();

@@ -6,20 +6,15 @@
 import type { Host } from '../../model/host/host.ts';
 import { leaseTimingOf } from '../../model/host/lease-timing.ts';
 import type { Vm, VmSpec } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /**
  * Seconds that the leader waits after the host's lease has ended, before it takes the VM off. It does not wait if the
  * host's guests are known to be off.
  */
-export function graceSecondsOf(
-  state: ClusterState,
-  vm: Vm,
-  { drain, guestsOff }: Pick<Host, 'drain' | 'guestsOff'>,
-): number {
+export function graceSecondsOf(vm: Vm, { drain, guestsOff }: Pick<Host, 'drain' | 'guestsOff'>): number {
   // Before format 6 no VM ran during its grace, so an evacuation could skip it.
-  const isWaived = inForce(state, 6) ? drain?.isOff === true : drain?.mode === 'evacuate';
+  const isWaived = drain?.isOff === true;
   return isWaived || guestsOff === true ? 0 : Math.max(vm.spec.hostLossGraceSeconds ?? 0, vm.formerGraceSeconds ?? 0);
 }
 
@@ -33,10 +28,10 @@ export function graceMsOnHost(state: ClusterState, { spec }: Vm): number {
  * Returns the `formerGraceSeconds` to store if `spec` shortens the VM's grace period. Its host may be cut off and never
  * learn of the change, so the longer period must still count.
  */
-export function formerGrace(state: ClusterState, vm: Vm, spec: VmSpec): Pick<Vm, 'formerGraceSeconds'> {
+export function formerGrace(vm: Vm, spec: VmSpec): Pick<Vm, 'formerGraceSeconds'> {
   const seconds = Math.max(vm.spec.hostLossGraceSeconds ?? 0, vm.formerGraceSeconds ?? 0);
   const isShorter = vm.assignment !== null && (spec.hostLossGraceSeconds ?? 0) < seconds;
-  return isShorter && inForce(state, 6) ? { formerGraceSeconds: seconds } : {};
+  return isShorter ? { formerGraceSeconds: seconds } : {};
 }
 
 /** Clears `formerGraceSeconds`. Call this once no process is left that may have the former grace period. */

@@ -14,7 +14,6 @@ import {
   whileStoppedText,
 } from '../../model/vm/ways-around.ts';
 import { DEFAULT_POOL } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import { unknownNetworkHint } from '../network/address-allocation.ts';
 import { assignedAddresses } from '../network/bridged.ts';
 import { same } from '../state/difference.ts';
@@ -41,7 +40,7 @@ export function inPlaceRefusal(
     withSetAdvice(bootProblem(vm, spec) ?? volumeListProblem(state, vm, spec, isRollback)) ??
     failoverProblem(vm, spec, isSet) ??
     networkProblem(state, vm, spec) ??
-    withSetAdvice(volumeFieldProblem(state, vm, spec, isRollback));
+    withSetAdvice(volumeFieldProblem(vm, spec, isRollback));
   return problem === undefined ? undefined : no(ERROR_CODES.refused, problem, { name: vm.name });
 }
 
@@ -79,9 +78,7 @@ function volumeListProblem(state: ClusterState, vm: Existing, spec: VmSpec, isRo
   // A spec may catch up with a volume that has moved, and an earlier spec may still have its earlier pool.
   const matchesActualVolume = ({ name: own, pool = DEFAULT_POOL }: Volume) =>
     vm.volumes?.some((one) => one.name === own && (isRollback || one.pool === pool));
-  const poolIgnoredFor = inForce(state, 8)
-    ? volumeSpecs(spec).flatMap((one) => (matchesActualVolume(one) ? one.name : []))
-    : [];
+  const poolIgnoredFor = volumeSpecs(spec).flatMap((one) => (matchesActualVolume(one) ? one.name : []));
   const disks = (of: VmSpec) =>
     volumeSpecs(of).map(
       (one) => `${one.name} ${poolIgnoredFor.includes(one.name) ? '' : (one.pool ?? '')} ${one.from ?? ''}`,
@@ -155,30 +152,22 @@ function failoverProblem(
   return `${name} was started under failover ${currentFailover}, which cannot change while it has a host: use --failover ${currentFailover}, or ${wayOut}`;
 }
 
-/**
- * Checks a change of the networks whose addresses n3x assigns. They must exist, and such a change needs command format
- * 7.
- */
+/** Checks that the networks whose addresses n3x assigns exist, if they change. */
 function networkProblem(state: ClusterState, vm: Existing, spec: VmSpec): string | undefined {
-  const { name, spec: before } = vm;
-  if (same(assignedAddresses(state, before), assignedAddresses(state, spec))) return undefined;
+  if (same(assignedAddresses(state, vm.spec), assignedAddresses(state, spec))) return undefined;
   const unknown = assignedAddresses(state, spec).find(({ network }) => !state.table('network').get(network));
-  if (unknown !== undefined)
-    return `network ${unknown.network} does not exist: ${unknownNetworkHint(state, unknown.network)}`;
-  if (inForce(state, 7)) return undefined;
-  return `${name} can join or leave a network whose addresses n3x assigns only when all hosts are upgraded: see \`n3xctl host list -o wide\``;
+  return unknown && `network ${unknown.network} does not exist: ${unknownNetworkHint(state, unknown.network)}`;
 }
 
 /** Checks the image, the size and the file system of each volume. */
-function volumeFieldProblem(state: ClusterState, vm: Existing, spec: VmSpec, isRollback: boolean): string | undefined {
+function volumeFieldProblem(vm: Existing, spec: VmSpec, isRollback: boolean): string | undefined {
   const { name, spec: before } = vm;
   if (before.source.kind !== 'inline' || spec.source.kind !== 'inline') return undefined;
   for (const volume of spec.source.volumes) {
     const old = before.source.volumes.find((one) => one.name === volume.name);
     if (old === undefined) continue;
     const change = { old, volume, isRollback };
-    const problem =
-      imageProblem(vm, change) ?? sizeProblem(state, vm, change) ?? fixedFieldProblem(name, change, 'fsType');
+    const problem = imageProblem(vm, change) ?? sizeProblem(vm, change) ?? fixedFieldProblem(name, change, 'fsType');
     if (problem !== undefined) return problem;
   }
   return undefined;
@@ -199,11 +188,11 @@ function imageProblem({ name, volumes }: Existing, { old, volume, isRollback }: 
   return `volume ${volume.name} of ${name} cannot change to the image ${volume.image}: for a new disk from it, run ${lines}. The old disk stays as volume ${uid}`;
 }
 
-function sizeProblem(state: ClusterState, { name, volumes }: Existing, change: VolumeChange): string | undefined {
+function sizeProblem({ name, volumes }: Existing, change: VolumeChange): string | undefined {
   const { old, volume, isRollback } = change;
   if (old.sizeMib === volume.sizeMib) return undefined;
   const actual = volumes?.find((one) => one.name === volume.name);
-  if (actual === undefined || !inForce(state, 5)) return fixedFieldProblem(name, change, 'sizeMib');
+  if (actual === undefined) return fixedFieldProblem(name, change, 'sizeMib');
   // A spec may catch up with a volume that has grown, and an earlier spec may still have its earlier size.
   if (volume.sizeMib === actual.sizeMib || (isRollback && volume.sizeMib < actual.sizeMib)) return undefined;
   // Only a volume that exists can grow, and its host creates it for the first start.

@@ -2,7 +2,6 @@ import t from 'tap';
 import { specNeeds } from '../../access/needs.ts';
 import { networkSpecSchema } from '../../model/network/network.ts';
 import { vmSpecSchema } from '../../model/vm/vm.ts';
-import { newerFields } from '../fields-since.ts';
 import { SampleCluster } from '../sample.ts';
 
 const MAC = 'bc:24:11:00:00:01';
@@ -41,7 +40,6 @@ t.test('one VM has it, and no set', async (t) => {
   t.match(cluster.apply(update), { ok: false });
   cluster.apply({ type: 'vmDelete', name: 'a' });
   t.match(cluster.apply(update), { ok: true });
-  t.match(newerFields(5, update), [{ before: 'refuse' }]);
   const set = { name: 's', uid: 's', template: USER, replicas: 2, maxUnavailable: 1, onFailure: 'pause' } as const;
   t.match(cluster.apply({ type: 'vmSetCreate', ...set }), { error: { message: /cannot share/ } });
 });

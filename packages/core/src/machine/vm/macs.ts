@@ -3,7 +3,6 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { pairInterfaces } from '../../model/network/interface-pairs.ts';
 import { chosenMacs, type Vm, type VmSpec } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { interfacesOf } from './reallocation.ts';
@@ -38,31 +37,22 @@ export function macRefusal(state: ClusterState, name: string, spec: VmSpec): Ver
  * Whether an interface that stays on its network gets a different chosen MAC. Before command format 7, moving such an
  * interface to another position counts too.
  */
-function changesMac(state: ClusterState, before: VmSpec, after: VmSpec): boolean {
+function changesMac(before: VmSpec, after: VmSpec): boolean {
   const old = interfacesOf(before);
   const next = interfacesOf(after);
-  if (inForce(state, 7)) {
-    const pairs = pairInterfaces(old, next);
-    return next.some(({ network, mac }, at) => {
-      const from = pairs[at];
-      return network !== undefined && from !== undefined && old[from]?.mac !== mac;
-    });
-  }
-  const positionsAndMacs = (all: typeof old) =>
-    all.flatMap((one, at) => ('network' in one && one.mac ? [at, one.mac] : []));
-  return positionsAndMacs(old).join() !== positionsAndMacs(next).join();
+  const pairs = pairInterfaces(old, next);
+  return next.some(({ network, mac }, at) => {
+    const from = pairs[at];
+    return network !== undefined && from !== undefined && old[from]?.mac !== mac;
+  });
 }
 
 /**
  * Refuses to change the MAC of a running VM on a network. The network's filter would switch to the new MAC at once, and
  * cut off the guest, which still has the old one.
  */
-export function macChangeRefusal(
-  state: ClusterState,
-  { name, spec: before, power, assignment }: Vm,
-  spec: VmSpec,
-): Verdict | undefined {
-  if (power === 'stopped' || assignment === null || !changesMac(state, before, spec)) return undefined;
+export function macChangeRefusal({ name, spec: before, power, assignment }: Vm, spec: VmSpec): Verdict | undefined {
+  if (power === 'stopped' || assignment === null || !changesMac(before, spec)) return undefined;
   const message = `the MAC of ${name} on a network cannot change while it runs: keep its mac=, or run \`n3xctl vm stop ${name} --wait\` first`;
   return no(ERROR_CODES.refused, message, { name });
 }

@@ -2,12 +2,10 @@ import t from 'tap';
 import type { Vm } from '../../model/vm/vm.ts';
 import { explainPlacement } from '../../scheduler/explain.ts';
 import { schedule } from '../../scheduler/schedule.ts';
-import { BOOTSTRAP_POSITION, bootstrapRecords } from '../bootstrap.ts';
 import { GrowthCheck } from '../growth-invariants.ts';
 import { checkInvariants, checkStep } from '../invariants.ts';
-import { SampleCluster, sampleFacts, sampleSettings } from '../sample.ts';
-import { STATE_LIMITS } from '../state/history.ts';
-import { ClusterState } from '../state/state.ts';
+import { SampleCluster } from '../sample.ts';
+import type { ClusterState } from '../state/state.ts';
 
 /** A cluster in which hosts tell what the builds of their VMs need. */
 class Lab extends SampleCluster {
@@ -97,19 +95,5 @@ t.test('an update whose build needs too much is taken back', (t) => {
   t.match(after.spec.source, { ref: 'path:/vms' });
   t.match(after.status.evaluated, { memoryMib: 1_024 });
   t.ok([...lab.state.events()].some(({ reason, message }) => reason === 'RolledBack' && /12G of memory/.test(message)));
-  t.end();
-});
-
-t.test('while format 2 is in force the rule before holds', (t) => {
-  const facts = sampleFacts({ commandFormats: [2, 2] });
-  const host = { name: 'n1', uid: 'u1', peerId: 'p1', addresses: [], settings: sampleSettings(), facts };
-  const records = bootstrapRecords({ clusterId: '0'.repeat(32), clusterName: 'lab', atMs: 1, host });
-  const lab = new Lab(STATE_LIMITS, ClusterState.fromRecords(BOOTSTRAP_POSITION.index, records, STATE_LIMITS));
-  for (const name of ['a', 'b']) lab.flake(name);
-  t.equal(lab.state.cluster?.commandFormat, 2);
-  lab.report('a', 12_288);
-  lab.report('b', 12_288);
-  t.equal(lab.vm('b').moving, undefined);
-  t.equal(memoryOn(lab.state, 1), 2 * 12_288);
   t.end();
 });

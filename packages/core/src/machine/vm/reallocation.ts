@@ -1,14 +1,8 @@
 /** Reallocates the ports, MACs and addresses of a VM whose spec changes. */
 import { ERROR_CODES } from '../../base/errors.ts';
-import {
-  type InterfacePairs,
-  type PairedInterface,
-  pairByPosition,
-  pairInterfaces,
-} from '../../model/network/interface-pairs.ts';
+import { type InterfacePairs, type PairedInterface, pairInterfaces } from '../../model/network/interface-pairs.ts';
 import { FORMER_ADDRESSES_MAX } from '../../model/network/vm-address.ts';
 import type { PastRevision, Vm, VmSpec } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import { type AddressDraft, redraftAddresses } from '../network/address-allocation.ts';
 import { withSeen } from '../network/bridged.ts';
 import { same } from '../state/difference.ts';
@@ -59,7 +53,7 @@ export function withNewAllocation(
   const refusal = (why: string) => ({
     refusal: no(ERROR_CODES.refused, `VM ${name} cannot be changed: ${why}`, { name }),
   });
-  const pairs = (inForce(state, 7) ? pairInterfaces : pairByPosition)(interfacesOf(before.spec), interfacesOf(spec));
+  const pairs = pairInterfaces(interfacesOf(before.spec), interfacesOf(spec));
   const allocated = reallocate(state, before, spec, pairs);
   if (!allocated.ok) return refusal(allocated.message);
   // A rollback that keeps the present networks has no use for the MACs and addresses of the earlier ones.
@@ -79,11 +73,10 @@ export function withNewAllocation(
     ...(former.length > 0 && { formerAddresses: [...former] }),
   };
   // Builds from before `portsGeneration` have an outdated allocation.
-  const outdatedBuildFields = inForce(state, 7) &&
-    outdatesBuilds(before, vm, pairs) && {
-      portsGeneration: generation,
-      ...withOldAllocation(before, changed.revisions),
-    };
+  const outdatedBuildFields = outdatesBuilds(before, vm, pairs) && {
+    portsGeneration: generation,
+    ...withOldAllocation(before, changed.revisions),
+  };
   const seen = before.seenAddresses?.map((one) => ({ ...one, position: pairs.indexOf(one.position) }));
   return { vm: withSeen({ ...vm, ...outdatedBuildFields }, seen), addresses: draft };
 }

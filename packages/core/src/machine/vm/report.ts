@@ -55,8 +55,8 @@ const REASON: Partial<Record<VmPhase, string>> = {
 };
 
 /** Whether a lost lease has just ended the VM. The phase may not show that: it can be `starting` before and after. */
-function hasLostLease(tx: Transaction, { status: before }: Vm, { reason }: VmStatus): boolean {
-  return reason === LEASE_LOST && before.reason !== LEASE_LOST && inForce(tx.state, 3);
+function hasLostLease({ status: before }: Vm, { reason }: VmStatus): boolean {
+  return reason === LEASE_LOST && before.reason !== LEASE_LOST;
 }
 
 /** Whether the guest has just ignored a stop. The phase may not show that: a guest that cannot be asked stays `running`. */
@@ -81,7 +81,7 @@ function recordSkippedStartOrder(tx: Transaction, { name, status: before }: Vm, 
 
 function recordPhaseEvent(tx: Transaction, vm: Vm): void {
   const { phase, reason, message } = vm.status;
-  const severity = reason === LEASE_LOST && inForce(tx.state, 3) ? 'warning' : (SEVERITY[phase] ?? 'info');
+  const severity = reason === LEASE_LOST ? 'warning' : (SEVERITY[phase] ?? 'info');
   tx.event(
     aboutVm(vm.name),
     reason === '' ? (REASON[phase] ?? phase) : reason,
@@ -110,7 +110,7 @@ function isCurrent({ uid, assignment }: Vm, hostId: number, report: VmReport): b
 function mergedStatus(tx: Transaction, vm: Vm, hostId: number, report: VmReport): VmStatus {
   const isForOldSpec = report.status.observedGeneration < vm.generation;
   const recorded = asRecorded(tx.state, vm, hostId, report.status);
-  const { sinceMs, evaluated, ...rest } = isForOldSpec ? withoutOldDiskCount(tx.state, vm, recorded) : recorded;
+  const { sinceMs, evaluated, ...rest } = isForOldSpec ? withoutOldDiskCount(vm, recorded) : recorded;
   const isNewPhase = report.status.phase !== vm.status.phase;
   // A report without evaluated resources does not erase the known ones.
   const knownResources = evaluated ?? vm.status.evaluated;
@@ -169,7 +169,7 @@ function recordStatusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: V
   // A guest that hangs is often unhealthy before its watchdog expires, so the phase alone would not show the change.
   const hasStalled = status.runState !== undefined && status.runState !== vm.status.runState;
   if (isNewlyIgnored(tx, vm, status)) tx.event(aboutVm(vm.name), STOP_IGNORED, status.message, 'warning');
-  else if (status.phase !== vm.status.phase || halted || hasStalled || hasLostLease(tx, vm, status))
+  else if (status.phase !== vm.status.phase || halted || hasStalled || hasLostLease(vm, status))
     recordPhaseEvent(tx, stored);
 }
 
@@ -178,9 +178,9 @@ function recordStatusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: V
  * so they can differ between hosts. From command format 7 on, such a status does not count as repeated, unless the VM
  * is leaving and keeps its message anyway.
  */
-function isRepeated(tx: Transaction, vm: Vm, status: VmStatus): boolean {
+function isRepeated(vm: Vm, status: VmStatus): boolean {
   const keepsMessage = isLeaving(vm) && !vm.deleting;
-  return same(vm.status, status) && (keepsMessage || !hasComposedMessage(vm.status) || !inForce(tx.state, 7));
+  return same(vm.status, status) && (keepsMessage || !hasComposedMessage(vm.status));
 }
 
 /** Applies one report; false when it is outdated, invalid or contains nothing new. */
@@ -189,10 +189,10 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
   if (vm === undefined || !isCurrent(vm, hostId, report) || NOT_REPORTED.has(report.status.phase)) return false;
   const gate = vm.deleting ? undefined : report.gate;
   const status = mergedStatus(tx, vm, hostId, report);
-  if (isRepeated(tx, vm, status)) return gate !== undefined && recordBuildOutcome(tx, vm, gate);
+  if (isRepeated(vm, status)) return gate !== undefined && recordBuildOutcome(tx, vm, gate);
   const updated = enforceQuota(tx, vm, withStatus(vm, status));
   // A build can need more than the spec said. The host's capacity is checked only if the VM is to stay there.
-  const host = inForce(tx.state, 3) && !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
+  const host = !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
   const shortage = host === undefined ? undefined : growthShortageText(tx.state, host, vm, updated);
   // The new build does not fit its host. Fail the update, because the previous build still fits and keeps running.
   if (shortage !== undefined && canRollBack(vm))
@@ -240,8 +240,8 @@ function enforceQuota(tx: Transaction, vm: Vm, next: Vm): Vm {
   const { overQuota: before, ...free } = next;
   const found = growthExcesses(tx.state, vm, free);
   if (found.length === 0) return free;
-  const overQuota = clip(builtOverQuotaText(tx.state, vm.name, found), 256);
-  if (inForce(tx.state, 7) || overQuota !== before) tx.event(aboutVm(vm.name), 'QuotaExceeded', overQuota, 'warning');
+  const overQuota = clip(builtOverQuotaText(vm.name, found), 256);
+  tx.event(aboutVm(vm.name), 'QuotaExceeded', overQuota, 'warning');
   if (vm.power === 'stopped') return { ...free, overQuota };
   const generation = vm.generation + 1;
   return { ...free, overQuota, power: 'stopped', generation, poweredGeneration: generation };

@@ -6,7 +6,6 @@ import { hasOwnCode } from '../../model/volume/vm-data.ts';
 import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { withColdMarkAfterUpdate } from './cold-build.ts';
-import { PLACES_SINCE } from './data-places.ts';
 import { formerGrace } from './grace.ts';
 import { keyChangeFor } from './key-change.ts';
 import { ACCESS_KEPT_SINCE, haveOtherVolumes, rolledBackSpec, withAccessOf } from './rollback.ts';
@@ -131,7 +130,7 @@ function failedUnitsField({ revision, status }: Vm): { failedUnitsBefore?: strin
  */
 export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
   const { spec, rebuild, restores, failure } = next;
-  const vm = { ...before, ...formerGrace(tx.state, before, spec), ...keyChangeFor(tx.state, before, spec) };
+  const vm = { ...before, ...formerGrace(before, spec), ...keyChangeFor(before, spec) };
   const generation = vm.generation + 1;
   if (rebuild !== true && restores === undefined && !needsBuild(vm.spec, spec)) return { ...vm, spec, generation };
   // A rebuild raises the count of rebuilds, and a rollback takes the count of the revision that it restores.
@@ -149,7 +148,7 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
     generation,
     poweredGeneration: generation,
     ...(needsNewRunner && { volumesGeneration: generation }),
-    ...(hasOwnCode(spec) && inForce(tx.state, PLACES_SINCE) && { dataPlaces: vm.dataPlaces ?? [] }),
+    ...(hasOwnCode(spec) && { dataPlaces: vm.dataPlaces ?? [] }),
     restarts: vm.restarts + (needsRestart(vm.spec, spec) ? 1 : 0),
     revision: {
       generation,
@@ -169,5 +168,5 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
     revisions: appendRevision(vm.revisions ?? [], toPastRevision(vm, failure)),
   };
   // From command format 8 on, marks the revision as cold if the VM is off: it is not built yet, and has no process.
-  return inForce(tx.state, 8) ? withColdMarkAfterUpdate(before, changed) : changed;
+  return withColdMarkAfterUpdate(before, changed);
 }

@@ -83,8 +83,8 @@ function withPresentVolumes(earlier: VmSpec, present: VmSpec): VmSpec {
  * Whether a past build differs from the current one only by its list of volumes, so that a rollback would have nothing
  * to undo.
  */
-export function differsOnlyInVolumes(state: ClusterState, { spec, revision }: Vm, past: PastRevision): boolean {
-  if (!inForce(state, 7) || !haveOtherVolumes(past.spec, spec) || past.rebuilds !== revision?.rebuilds) return false;
+export function differsOnlyInVolumes({ spec, revision }: Vm, past: PastRevision): boolean {
+  if (!haveOtherVolumes(past.spec, spec) || past.rebuilds !== revision?.rebuilds) return false;
   return !needsBuild(withPresentVolumes(past.spec, spec), spec);
 }
 
@@ -93,13 +93,12 @@ export function differsOnlyInVolumes(state: ClusterState, { spec, revision }: Vm
  * list of volumes, so that the rollback is refused with a message that names the volume commands.
  */
 export function rolledBackSpec(state: ClusterState, vm: Vm, past: PastRevision): VmSpec {
-  if (!inForce(state, 7)) return past.spec;
   const spec = withAccessOf(state, vm, withKeptFields(past.spec, vm.spec));
-  const keepsPresentVolumes = haveOtherVolumes(spec, vm.spec) && !differsOnlyInVolumes(state, vm, past);
+  const keepsPresentVolumes = haveOtherVolumes(spec, vm.spec) && !differsOnlyInVolumes(vm, past);
   return keepsPresentVolumes ? withPresentVolumes(spec, vm.spec) : spec;
 }
 
 /** The past builds from which a rollback chooses, if the user names none. */
-export function rollbackChoices(state: ClusterState, vm: Vm): PastRevision[] {
-  return (vm.revisions ?? []).filter((past) => !differsOnlyInVolumes(state, vm, past));
+export function rollbackChoices(vm: Vm): PastRevision[] {
+  return (vm.revisions ?? []).filter((past) => !differsOnlyInVolumes(vm, past));
 }

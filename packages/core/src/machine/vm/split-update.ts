@@ -7,14 +7,10 @@ import { switchObstacle } from '../../model/follow/switching.ts';
 import { FENCE_FIELDS, wantedSpec, withFieldsOf } from '../../model/pending/pending.ts';
 import { VM_FIELDS } from '../../model/vm/fields/table.ts';
 import { isFenced, type Vm, type VmSpec } from '../../model/vm/vm.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import type { VmCommand } from './commands.ts';
 import { buildCauses, changedFields, rebootCauses } from './spec-changes.ts';
-
-/** The command format from which changes can be pending. */
-export const PENDING_SINCE = 8;
 
 /**
  * A requested update. Its spec is complete, so a pending change that it lacks is dropped. With `when: 'nextStart'`,
@@ -85,7 +81,7 @@ function waitingFields(vm: Vm, asked: UpdateRequest): string[] {
  * confirmed the fencing watchdog.
  */
 function withoutNewFence(state: ClusterState, vm: Vm, spec: VmSpec): VmSpec {
-  if (!isFenced(spec) || isFenced(vm.spec) || !inForce(state, PENDING_SINCE) || !mayBeRunning(state, vm)) return spec;
+  if (!isFenced(spec) || isFenced(vm.spec) || !mayBeRunning(state, vm)) return spec;
   const unfenced = withFieldsOf(vm.spec, FENCE_FIELDS, spec);
   // Without an explicit `failover`, the other changed settings may turn it on by default.
   return isFenced(unfenced) ? { ...unfenced, failover: 'off' } : unfenced;

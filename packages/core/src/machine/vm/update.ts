@@ -49,14 +49,7 @@ import { withNewAllocation } from './reallocation.ts';
 import { lastReady, type NextBuild, withSpec, withSurvivingFields } from './revisions.ts';
 import { ACCESS_KEPT_SINCE, accessMisfit, keptAccessText, rollbackChoices } from './rollback.ts';
 import { causesText, changedFields, needsBuild } from './spec-changes.ts';
-import {
-  mayBeRunning,
-  PENDING_SINCE,
-  type Split,
-  splitUpdate,
-  type UpdateRequest,
-  withPending,
-} from './split-update.ts';
+import { mayBeRunning, type Split, splitUpdate, type UpdateRequest, withPending } from './split-update.ts';
 import { setPower, specRefusal, unknownVm } from './vm.ts';
 import { agentOf } from './vouching.ts';
 
@@ -85,7 +78,7 @@ function fitRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | undef
     !same(before.spec.placement, after.spec.placement) || !same(before.spec.labels, after.spec.labels);
   // Keeps the misfits that this change can have caused. `claim` means that another VM is using the device.
   const newMisfits = misfits(startsReserving ? withRoom(after) : after, host, loads).filter(({ rule }) => {
-    if (ARRIVAL_RULES.has(rule) || (rule === 'restarting' && inForce(state, 7))) return false;
+    if (ARRIVAL_RULES.has(rule) || rule === 'restarting') return false;
     if (rule === 'vcpu') return resourcesAfter.vcpu > resourcesBefore.vcpu;
     if (rule === 'memory') return resourcesAfter.memoryMib > resourcesBefore.memoryMib;
     if (rule === 'network' && !misfits(before, host, loads).some((one) => one.rule === rule)) return true;
@@ -116,7 +109,7 @@ function fencingChangeRefusal(state: ClusterState, vm: Vm, { spec, isFenceConfir
   const { name, assignment } = vm;
   if (assignment === null || isFenced(vm.spec) === isFenced(spec)) return undefined;
   const host = state.host(assignment.hostId);
-  const isSafe = isFenceConfirmed === true || (!isFenced(spec) && inForce(state, PENDING_SINCE));
+  const isSafe = isFenceConfirmed === true || !isFenced(spec);
   if (!isSafe && mayBeRunning(state, vm)) {
     const wayOut = `stop it first, \`n3xctl vm stop ${name} --wait\``;
     return refused(
@@ -168,8 +161,6 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
   }
   const misfit = inForce(tx.state, ACCESS_KEPT_SINCE) && next !== asked && accessMisfit(asked.spec, next.spec);
   if (misfit) return { refusal: refused(vm, `VM ${vm.name} cannot roll back: ${misfit}`) };
-  // Before command format 5, the failover setting of a VM with a host never changes.
-  const mayChangeFailover = inForce(tx.state, 5);
   const refusal =
     specRefusal(tx.state, vm.name, next.spec, vm.memberOf?.set) ??
     cpuRefusal(tx.state, vm.name, next.spec, vm.spec) ??
@@ -178,14 +169,9 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
     // retry.
     protectedSpecRefusal(vm, next.spec) ??
     maxLossRefusal(vm, next.spec) ??
-    inPlaceRefusal(
-      tx.state,
-      mayChangeFailover ? { ...vm, assignment: null } : vm,
-      next.spec,
-      next.restores !== undefined,
-    ) ??
-    (next.restores === undefined ? macChangeRefusal(tx.state, vm, next.spec) : undefined) ??
-    (mayChangeFailover ? fencingChangeRefusal(tx.state, vm, next) : undefined);
+    inPlaceRefusal(tx.state, { ...vm, assignment: null }, next.spec, next.restores !== undefined) ??
+    (next.restores === undefined ? macChangeRefusal(vm, next.spec) : undefined) ??
+    fencingChangeRefusal(tx.state, vm, next);
   if (refusal !== undefined) return { refusal };
   // A rollback must work without its images, and a set has checked the images and the start order of its members.
   const isDirectUpdate = next.restores === undefined && vm.memberOf === undefined;
@@ -319,10 +305,10 @@ export function changeSpec(tx: Transaction, vm: Vm, asked: UpdateRequest): Verdi
 }
 
 /** The revision to return to, or the reason why there is none. */
-function rollbackTarget(state: ClusterState, vm: Vm, to: number | undefined): PastRevision | Verdict {
+function rollbackTarget(vm: Vm, to: number | undefined): PastRevision | Verdict {
   const past = vm.revisions ?? [];
   if (to === undefined) {
-    const found = lastReady(rollbackChoices(state, vm)) ?? lastReady(past);
+    const found = lastReady(rollbackChoices(vm)) ?? lastReady(past);
     return (
       found ??
       refused(
@@ -345,7 +331,7 @@ export function applyVmRollback(tx: Transaction, command: VmCommand<'vmRollback'
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
-  const back = rollbackTarget(tx.state, vm, command.to);
+  const back = rollbackTarget(vm, command.to);
   if ('ok' in back) return back;
   const message = `to roll back to the build of generation ${back.generation}`;
   return update(tx, vm, { spec: back.spec, restores: back }, { reason: 'RollbackRequested', message });

@@ -18,7 +18,6 @@ import { aboutVm } from '../about.ts';
 import { collisionRefusal, unmanagedNameProblem } from '../claim/collisions.ts';
 import { deviceRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
-import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { type AddressDraft, applyAddressDraft, draftAddresses } from '../network/address-allocation.ts';
 import { releaseAddresses } from '../network/address-release.ts';
@@ -41,7 +40,7 @@ import { agentRefusal } from './agent-refusal.ts';
 import { allocate } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
-import { initialPlaces, PLACES_SINCE } from './data-places.ts';
+import { initialPlaces } from './data-places.ts';
 import { forceRestart, forceStop, isStopIgnored } from './force.ts';
 import { initialIdentity } from './identity.ts';
 import { macRefusal } from './macs.ts';
@@ -114,7 +113,7 @@ export function specRefusal(state: ClusterState, name: string, spec: VmSpec, set
       { kind: 'host', name: host },
     );
   }
-  const message = maxLossProblem(name, spec, spec.source.kind === 'inline' || inForce(state, PLACES_SINCE));
+  const message = maxLossProblem(name, spec);
   if (message !== undefined) return no(ERROR_CODES.invalid, message, { issues: [{ path: 'maxLossSeconds', message }] });
   const missing = missingSecretRefusal(state, name, spec) ?? deviceRefusal(state, name, spec);
   if (missing !== undefined || spec.source.kind !== 'inline') return missing;
@@ -206,7 +205,7 @@ export function draftVm(
   const allocation = {
     ...allocated.allocation,
     ...(addresses.length === 0 ? {} : { addresses: [...addresses] }),
-    ...(inForce(state, 3) ? { machineId: machineIdOf(command.uid) } : {}),
+    machineId: machineIdOf(command.uid),
   };
   // A restored VM keeps its reservation even if it is stopped, so that the restore picks a host that can run it.
   const reservesNothing =
@@ -216,11 +215,10 @@ export function draftVm(
     allocation,
     assignment: null,
     createdAtMs: at.atMs,
-    ...initialPlaces(state, spec, declared),
+    ...initialPlaces(spec, declared),
     deleting: false,
     generation: 1,
-    ...(spec.source.kind === 'inline' &&
-      inForce(state, 7) && { hardware: spec.source.hardware ?? newestHardware(state) }),
+    ...(spec.source.kind === 'inline' && { hardware: spec.source.hardware ?? NEWEST_HARDWARE }),
     kind: 'vm',
     modifiedIndex: at.index,
     name,
@@ -238,7 +236,7 @@ export function draftVm(
     },
     uid: command.uid,
     ...(drafted.volumes.length === 0 ? {} : { volumes: drafted.volumes }),
-    ...initialIdentity(state, spec),
+    ...initialIdentity(spec),
   };
   const overQuota = quotaRefusal(state, undefined, vm, 'be created', drafted.taken);
   if (overQuota !== undefined) return { type: 'refused', verdict: overQuota };
@@ -410,12 +408,4 @@ export function deleteVm(tx: Transaction, vm: Vm): void {
 export function removeVm(tx: Transaction, vm: Vm): void {
   deleteVm(tx, vm);
   releaseVolumes(tx, vm);
-}
-
-/**
- * The newest revision of the virtual hardware that all hosts know: 2 in command format 7, and the latest from format 8
- * on.
- */
-function newestHardware(state: ClusterState): number {
-  return inForce(state, 8) ? NEWEST_HARDWARE : 2;
 }

@@ -9,8 +9,7 @@ import type { KnownBuild, Pin } from '../../model/vm/built.ts';
 import type { Vm, VmStatus } from '../../model/vm/vm.ts';
 import { buildGeneration } from '../../model/vm/vm.ts';
 import { pinsToKeep } from '../../model/vm/vm-pins.ts';
-import { revisionOfMember, SOURCES_SINCE } from '../cluster/sources.ts';
-import { inForce } from '../in-force.ts';
+import { revisionOfMember } from '../cluster/sources.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isConfined } from '../user/guarded.ts';
 
@@ -66,7 +65,7 @@ function recordedBuild(state: ClusterState, vm: Vm, agentId: number, built: Know
  * Returns a host's status as the log stores it. The runners and sources from a confined host are marked with its id.
  */
 export function asRecorded(state: ClusterState, vm: Vm, hostId: number, status: VmStatus): VmStatus {
-  if (!isConfined(state, hostId) || !inForce(state, SOURCES_SINCE)) return status;
+  if (!isConfined(state, hostId)) return status;
   const { built: reported, agentId: _, ...rest } = status;
   const built = reported && recordedBuild(state, vm, hostId, reported);
   const hasRunner = (rest.currentRunner ?? rest.bootedRunner) !== undefined;

@@ -27,7 +27,6 @@ import { placesOf, placeTypeOf, serves } from '../../model/volume/vm-data.ts';
 import { DEFAULT_POOL, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume/volume.ts';
 import { volumeNameFor } from '../../model/volume/volume-name.ts';
 import { imageRefusal } from '../image/uses.ts';
-import { inForce } from '../in-force.ts';
 import { decision } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import { describeMisfit } from '../placement/fit-text.ts';
@@ -121,7 +120,7 @@ export function withVolumeList(tx: Transaction, vm: Vm, specs: readonly Volume[]
   if (source.kind !== 'inline') return vm.dataPlaces === undefined ? vm : withDeclaredVolumes(tx, vm, volumes);
   const spec: VmSpec = { ...vm.spec, source: { ...source, volumes: [...specs] } };
   const listed = withVolumes(withSpec(tx, vm, { spec }), volumes);
-  const next = { ...listed, status: withoutOldDiskCount(tx.state, listed, listed.status) };
+  const next = { ...listed, status: withoutOldDiskCount(listed, listed.status) };
   if (vm.power === 'running') return next;
   // The new spec has advanced `poweredGeneration`, so put the old value back. This is no request to start or stop the
   // VM, so the host's last report about its power state stays valid.
@@ -436,7 +435,7 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
     );
   // After a restore, the spec still names the replaced volume in `from`. A spec with the same `from` twice is invalid,
   // so the new entry then leaves it out.
-  const isAlreadyInSpec = volumeSpecs(found.vm.spec).some(({ from }) => from === uid) && inForce(tx.state, 7);
+  const isAlreadyInSpec = volumeSpecs(found.vm.spec).some(({ from }) => from === uid);
   const asked: Volume = {
     name: command.as ?? known?.name ?? uid,
     sizeMib,
@@ -450,7 +449,7 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
     return takeoverRefusal ?? unknownVolume(uid);
   }
   const old = found.vm.memberOf && vmVolumes(found.vm).find(({ name }) => name === asked.name);
-  if (old !== undefined && inForce(tx.state, 7)) return replaceMemberVolume(tx, found.vm, old, stored, asked);
+  if (old !== undefined) return replaceMemberVolume(tx, found.vm, old, stored, asked);
   const refusal =
     changeRefusal(tx.state, found.vm) ??
     extraVolumeRefusal(found.vm, asked) ??
@@ -524,7 +523,7 @@ export function applyVolumeCreate(tx: Transaction, command: VolumeCommand<'volum
 /**
  * Why the VM could not start without the volume: with no volumes left it needs a lease, which its host may not support.
  */
-function fenceRefusal(state: ClusterState, host: Host | undefined, before: Vm, after: Vm): Verdict | undefined {
+function fenceRefusal(host: Host | undefined, before: Vm, after: Vm): Verdict | undefined {
   if (host === undefined || isFenced(before.spec) || !isFenced(after.spec) || host.facts?.fence?.works === true) {
     return undefined;
   }
@@ -532,7 +531,7 @@ function fenceRefusal(state: ClusterState, host: Host | undefined, before: Vm, a
   const { name } = before;
   return refused(
     before,
-    `without a volume VM ${name} would fail over, but ${host.name} has no working fencing watchdog (${why}): first run \`n3xctl vm update ${name} --failover ${inForce(state, 7) ? 'off' : 'stay'}\``,
+    `without a volume VM ${name} would fail over, but ${host.name} has no working fencing watchdog (${why}): first run \`n3xctl vm update ${name} --failover ${'off'}\``,
   );
 }
 
@@ -562,8 +561,7 @@ export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volum
           { ...vm, detachedPaths: [...new Set(vm.detachedPaths).add(volume.declared.path)] },
           volumes,
         );
-  const lossRefusal =
-    bootRefusal(vm.name, next.spec) ?? fenceRefusal(tx.state, tx.state.host(vm.assignment?.hostId), vm, next);
+  const lossRefusal = bootRefusal(vm.name, next.spec) ?? fenceRefusal(tx.state.host(vm.assignment?.hostId), vm, next);
   if (lossRefusal !== undefined) return lossRefusal;
   put(tx, next);
   detachOrDelete(tx, next, volume, true);

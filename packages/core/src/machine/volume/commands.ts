@@ -6,7 +6,6 @@
 
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
-import { since } from '../../model/since.ts';
 import { volumeSchema } from '../../model/vm/vm.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { innerPathSchema, PLACES_MAX } from '../../model/volume/data-place.ts';
@@ -44,9 +43,9 @@ export const VOLUME_COMMANDS = [
           epoch: z.int().min(0),
           usedBytes: z.int().min(0),
           /** Set while the file system of a share has little space or few inodes left. */
-          isNearlyFull: since(8, 'omit', z.literal(true).optional()),
+          isNearlyFull: z.literal(true).optional(),
           /** Set while the host finds no image of the volume. */
-          missing: since(7, 'omit', z.literal(true).optional()),
+          missing: z.literal(true).optional(),
         }),
       )
       .min(1)

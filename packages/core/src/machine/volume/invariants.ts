@@ -11,7 +11,6 @@ import { moveTargetId } from '../../model/move/move.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { poolCapacity } from '../../model/volume/pool.ts';
 import { createdIndexOf, type StoredVolume, usedMib, type VmVolume } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { volumeOf } from './volume-of.ts';
 import { volumeSpecs } from './volumes.ts';
@@ -57,8 +56,8 @@ export function checkVmVolumes(vm: Vm, index: number, found: string[]): void {
  * Returns the hosts on which an image of this volume counts only with the size of its data. No guest can fill such an
  * image, because it is an old copy or was replaced.
  */
-function hostsCountingDataOnly(state: ClusterState, volume: VmVolume | StoredVolume): number[] {
-  if (!inForce(state, 8) || !volume.created) return [];
+function hostsCountingDataOnly(volume: VmVolume | StoredVolume): number[] {
+  if (!volume.created) return [];
   const isReplaced = ('replaced' in volume || 'recreatedAs' in volume) && volume.mirror === undefined;
   return [volume.former, isReplaced ? volume.place : undefined].flatMap((place) => place?.hostId ?? []);
 }
@@ -71,7 +70,7 @@ function usedMibByPool(state: ClusterState, hostId: number): Map<string, number>
     for (const at of [place?.hostId, former?.hostId, isArriving ? hostId : undefined]) {
       if (at === hostId) pools.set(pool, (pools.get(pool) ?? 0) + sizeMib);
     }
-    for (const at of hostsCountingDataOnly(state, volume))
+    for (const at of hostsCountingDataOnly(volume))
       if (at === hostId) pools.set(pool, (pools.get(pool) ?? 0) - sizeMib + usedMib(volume));
   };
   for (const vm of state.vms()) {
@@ -116,7 +115,7 @@ export function checkVolumes(state: ClusterState, found: string[]): void {
   const addUsage = (volume: VmVolume | StoredVolume, otherHostIds: (number | undefined)[]): void => {
     const { created, place, former, mirror, pool, sizeMib, poolMove } = volume;
     if (!created || place === undefined) return;
-    for (const key of hostsCountingDataOnly(state, volume).map((hostId) => `${hostId}/${pool}`))
+    for (const key of hostsCountingDataOnly(volume).map((hostId) => `${hostId}/${pool}`))
       expectedMib.set(key, (expectedMib.get(key) ?? 0) - sizeMib + usedMib(volume));
     const target = poolMove && `${place.hostId}/${poolMove.pool}`;
     if (target !== undefined) expectedMib.set(target, (expectedMib.get(target) ?? 0) + sizeMib);

@@ -15,14 +15,13 @@ import {
 } from '../../model/vm/vm.ts';
 import { hotPluggedVolumes } from '../../model/volume/hot-plug.ts';
 import { DEFAULT_POOL } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
 /** Whether the VM can get this volume without a stop, once its process runs. */
 function canAddLive(state: ClusterState, vm: Vm, { pool = DEFAULT_POOL }: Volume): boolean {
   const host = state.host(vm.assignment?.hostId);
-  if (!inForce(state, 6) || host?.reachable !== true || poolEngine(host, pool) !== undefined) return false;
+  if (host?.reachable !== true || poolEngine(host, pool) !== undefined) return false;
   return vm.power === 'running' && !vm.deleting && vm.moving === undefined && !isArriving(vm) && !isRenaming(vm);
 }
 

@@ -3,7 +3,6 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { requestedGeneration, type Vm, type VmPhase, vmVolumes } from '../../model/vm/vm.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
@@ -40,7 +39,7 @@ function mayWriteRefusal(state: ClusterState, vm: Vm, participle: string): Verdi
   }
   // The origin `outside` means that a job is filling the volume from a backup or a file. No job does so once the
   // volume's host is gone.
-  const hasHost = ({ place }: VmVolume) => state.host(place?.hostId) !== undefined || !inForce(state, 7);
+  const hasHost = ({ place }: VmVolume) => state.host(place?.hostId) !== undefined;
   if (vmVolumes(vm).some((one) => one.origin?.type === 'outside' && hasHost(one))) {
     const message = `VM ${name} is being restored: its volumes can be ${participle} when that is done. \`n3xctl backup jobs\` shows it`;
     return no(ERROR_CODES.refused, message, { name });

@@ -15,10 +15,8 @@ import {
   VOLATILE_TEXT,
 } from '../../model/volume/pool.ts';
 import { lineOf, type StoredVolume, usedMib, type VmVolume } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import type { Loads } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
-import { isSuperseded } from '../state/unused-data.ts';
 import { unusedText } from './unused-text.ts';
 
 const MIB = 1_048_576;
@@ -65,14 +63,6 @@ export function detachedEmptyMib(
     if (isHere && counts(volume)) mib += volume.sizeMib - usedMib(volume);
   }
   return mib;
-}
-
-/**
- * Whether a volume counts only with the size of its data, so that its empty part is free for others. That is so for
- * replaced volumes from command format 8 on.
- */
-export function countsByData(state: ClusterState, volume: VmVolume | StoredVolume): boolean {
-  return isSuperseded(volume) && inForce(state, 8);
 }
 
 /** The failure of a pool that these volumes need, as text to follow the host's name; undefined when all work. */

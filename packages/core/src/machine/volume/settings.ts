@@ -10,8 +10,6 @@ import { isMachineVolume } from '../../model/vm/boot-limits.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { type Protection, type ProtectionChanges, protectionSchema } from '../../model/volume/protection.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
-import { OLD_HOSTS_TEXT } from '../mirror/awaited.ts';
 import { dataQuotaRefusal, quotaRefusal } from '../project/quota.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
 import { poolProblem } from '../snapshot/request.ts';
@@ -62,13 +60,7 @@ function changeQuotaRefusal(
 }
 
 /** Why a mirrored volume cannot grow now. Only an open device can grow, and on DRBD only together with its peer. */
-function mirrorGrowProblem(
-  state: ClusterState,
-  { peer }: VolumeMirror,
-  volume: VmVolume,
-  vm: Vm | undefined,
-): string | undefined {
-  if (!inForce(state, 7)) return `its pool ${volume.pool} is mirrored, and ${OLD_HOSTS_TEXT}`;
+function mirrorGrowProblem({ peer }: VolumeMirror, volume: VmVolume, vm: Vm | undefined): string | undefined {
   if (vm === undefined)
     return `it is mirrored, and grows only in a VM: attach it with \`n3xctl volume attach ${volume.uid} VM\``;
   if (volume.origin !== undefined) return 'it is being restored: try again when that is done';
@@ -82,7 +74,7 @@ function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: 
   if (sizeMib < volume.sizeMib) {
     return `it has ${formatSizeMib(volume.sizeMib)}, and volumes never shrink: copy its data to a smaller one in the guest`;
   }
-  const mirrored = volume.mirror && mirrorGrowProblem(state, volume.mirror, volume, vm);
+  const mirrored = volume.mirror && mirrorGrowProblem(volume.mirror, volume, vm);
   if (mirrored !== undefined) return mirrored;
   if (!volume.created) return 'it does not exist yet: its host creates it before the VM first starts';
   if (vm?.deleting === true || ('deleting' in volume && volume.deleting === true)) return 'it is being deleted';
@@ -187,7 +179,7 @@ export function applyVolumeRestored(tx: Transaction, command: VolumeCommand<'vol
   if (found?.volume.origin === undefined || found.volume.place?.hostId !== command.hostId) return unchanged();
   const verb = found.volume.origin.type === 'empty' ? 'create' : 'restore';
   if (command.problem !== undefined) return noteProblem(tx, found, verb, command.problem);
-  const madeFrom = inForce(tx.state, 6) ? sourceOf(tx.state, found) : undefined;
+  const madeFrom = sourceOf(tx.state, found);
   putChanges(tx, found, { origin: undefined, madeFrom, problem: undefined });
   return done();
 }

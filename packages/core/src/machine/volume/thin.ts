@@ -8,7 +8,6 @@ import { roughSizeMib } from '../../model/quantity.ts';
 import { vmVolumes } from '../../model/vm/vm.ts';
 import { poolCapacity } from '../../model/volume/pool.ts';
 import { usedMib, type VmVolume } from '../../model/volume/volume.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { isSuperseded } from '../state/unused-data.ts';
 import { assignedMib, detachedEmptyMib, freeMib } from './room.ts';
@@ -21,7 +20,7 @@ export interface RestoredVolume extends Pick<VmVolume, 'pool' | 'sizeMib'> {
 /** MiB of a pool that hold no data, as far as its host has reported. A mirrored pool has none to spare. */
 export function unwrittenMib(state: ClusterState, host: Host, pool: string): number {
   const settings = host.settings.pools?.find(({ name }) => name === pool);
-  if (settings === undefined || poolEngine(host, pool) !== undefined || !inForce(state, 8)) return 0;
+  if (settings === undefined || poolEngine(host, pool) !== undefined) return 0;
   let emptyMib = detachedEmptyMib(state, host, pool, (volume) => !isSuperseded(volume));
   for (const name of state.indexes.withVolumes) {
     for (const volume of vmVolumes(state.vm(name) ?? {})) {

@@ -12,7 +12,6 @@ import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { type VmVolume, volumeUid } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { imageRefusal } from '../image/uses.ts';
-import { inForce } from '../in-force.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import { cloningRefusal } from '../snapshot/find.ts';
 import { rescueSnapshots } from '../snapshot/hand-over.ts';
@@ -165,7 +164,7 @@ export function applyVolumeDelete(tx: Transaction, command: VolumeCommand<'volum
   const hasNoHost = volume.place === undefined || tx.state.host(volume.place.hostId) === undefined;
   // A host that was removed meanwhile will never report that it has deleted the image, so a repeated request deletes
   // the record. Before command format 6, a repeated request changed nothing.
-  if (volume.deleting === true && !(hasNoHost && inForce(tx.state, 6))) return unchanged();
+  if (volume.deleting === true && !hasNoHost) return unchanged();
   rescueSnapshots(tx, volume);
   const { moving: _, ...rest } = volume;
   if (hasNoHost) tx.delete(volume);
@@ -233,7 +232,7 @@ export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'vol
     tx.put(withHome(tx.state, next));
   }
   for (const { keep: _, ...volume } of oldVolumes) {
-    const successor = inForce(tx.state, 7) ? volumes.find(({ name }) => name === volume.name) : undefined;
+    const successor = volumes.find(({ name }) => name === volume.name);
     tx.put({
       ...volume,
       ...(successor && { recreatedAs: successor.uid }),

@@ -30,14 +30,14 @@ import {
   withoutPoolMove,
 } from '../../model/volume/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
-import { inForce } from '../in-force.ts';
 import { takeOver } from '../mirror/take-over.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
+import { isSuperseded } from '../state/unused-data.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
 import { withHomeOn } from '../vm/data-places.ts';
 import { foundInUseProblem } from './differing.ts';
-import { countsByData, detachedEmptyMib, freeMib, moreRoomText } from './room.ts';
+import { detachedEmptyMib, freeMib, moreRoomText } from './room.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
 
 export function volumeSpecs(spec: VmSpec): readonly Volume[] {
@@ -108,11 +108,11 @@ function overcommitProblem(state: ClusterState, volume: VmVolume | StoredVolume)
   const host = state.host(volume.place?.hostId);
   const free = host && freeMib(state, host, volume.pool);
   const emptyMib = volume.sizeMib - usedMib(volume);
-  if (host === undefined || free === undefined || !inForce(state, 6)) return undefined;
+  if (host === undefined || free === undefined) return undefined;
   // The pool is not overcommitted. A replaced volume counts only with its data, so its empty part must fit too.
-  if (free >= (countsByData(state, volume) ? emptyMib : 0)) return undefined;
+  if (free >= (isSuperseded(volume) ? emptyMib : 0)) return undefined;
   // The space that is left if no detached volume is ever filled.
-  const spare = free + detachedEmptyMib(state, host, volume.pool, (one) => !countsByData(state, one));
+  const spare = free + detachedEmptyMib(state, host, volume.pool, (one) => !isSuperseded(one));
   // Below 0, the pool is too small for other reasons, and this volume changes nothing about that.
   if (spare < 0 || emptyMib <= spare) return undefined;
   const shortageText = `a guest could write ${formatSizeMib(emptyMib)} more to it, and the pool ${volume.pool} of ${host.name} has ${formatSizeMib(spare)} left`;
@@ -204,8 +204,8 @@ export function withVolumes(vm: Vm, volumes: VmVolume[]): Vm {
  * Returns `status` without its evaluated disk count, if that count is 0 although the VM has volumes. The evaluation
  * then predates the volumes, and the next move would leave their data behind.
  */
-export function withoutOldDiskCount(state: ClusterState, vm: Vm, status: VmStatus): VmStatus {
-  if (status.evaluated?.disks !== 0 || vmVolumes(vm).length === 0 || !inForce(state, 6)) return status;
+export function withoutOldDiskCount(vm: Vm, status: VmStatus): VmStatus {
+  if (status.evaluated?.disks !== 0 || vmVolumes(vm).length === 0) return status;
   const { disks: _, ...evaluated } = status.evaluated;
   return { ...status, evaluated };
 }

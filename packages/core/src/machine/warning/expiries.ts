@@ -5,7 +5,6 @@
 import type { Host } from '../../model/host/host.ts';
 import { DAY_MS, fullKeyName, type Key } from '../../model/user/user.ts';
 import type { Warning, WarningCode } from '../../model/warning/warning.ts';
-import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** The maximum time before an expiry at which its warning begins. */
@@ -75,8 +74,6 @@ function keyExpiry(state: ClusterState, key: Key, wallMs: number): Expiry | unde
 
 /** The API keys in use that expire soon, or have just expired, at the wall-clock time `wallMs`. */
 export function keyExpiries(state: ClusterState, wallMs: number): Expiry[] {
-  // Channels store warnings in the state, and builds before command format 8 cannot read warnings about keys.
-  if (!inForce(state, 8)) return [];
   return [...state.table('key').all()].flatMap((key) => keyExpiry(state, key, wallMs) ?? []);
 }
 

@@ -31,7 +31,7 @@ export const savedVolumeFields = {
   /** The name in its file system's label, if the volume was renamed since. */
   madeAs: nameSchema.optional(),
   /** MiB that were not empty. */
-  dataMib: since(8, 'omit', z.int().min(0).optional()),
+  dataMib: z.int().min(0).optional(),
 };
 
 /** The fields that a backup stores about its VM. */

@@ -24,11 +24,11 @@ export const scheduleSettingsSchema = z.strictObject({
   /** Whether guests are asked to freeze their file systems. Default: those that have an agent. */
   quiesce: since(9, 'refuse', z.boolean().optional(), (asks) => !asks),
   /** A second target. It gets a copy of each backup, and has the same retention. */
-  copyTo: since(7, 'refuse', nameSchema.optional()),
+  copyTo: nameSchema.optional(),
   /** The days between two checks that read all data of its targets. */
-  verifyDays: since(7, 'refuse', daysSchema.optional()),
+  verifyDays: daysSchema.optional(),
   /** The days between two test restores of each VM. */
-  testDays: since(7, 'refuse', daysSchema.optional()),
+  testDays: daysSchema.optional(),
 });
 /** The settings that a user gives a schedule. */
 export type ScheduleSettings = z.infer<typeof scheduleSettingsSchema>;
@@ -41,10 +41,10 @@ export const scheduleChangesSchema = scheduleSettingsSchema
   .partial()
   .extend({
     quiesce: since(9, 'refuse', z.boolean().nullable().optional(), (asks) => asks === null),
-    target: since(7, 'refuse', nameSchema.optional()),
-    copyTo: since(7, 'refuse', nameSchema.nullable().optional()),
-    verifyDays: since(7, 'refuse', daysSchema.nullable().optional()),
-    testDays: since(7, 'refuse', daysSchema.nullable().optional()),
+    target: nameSchema.optional(),
+    copyTo: nameSchema.nullable().optional(),
+    verifyDays: daysSchema.nullable().optional(),
+    testDays: daysSchema.nullable().optional(),
   });
 
 /** The settings after these changes. */

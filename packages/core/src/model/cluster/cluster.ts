@@ -36,20 +36,20 @@ export const clusterSettingsSchema = z.strictObject({
   /** Lifetime in seconds of the lease for a planned restart of n3xd, 0 for none; see `restart-lease.ts`. */
   restartLeaseSeconds: restartLeaseSchema.optional(),
   /** Seconds for which agents keep their VMs if most of them are lost, 0 for none; see `outage.ts`. */
-  outageWaitSeconds: since(6, 'refuse', z.int().min(0).max(3_600).optional()),
+  outageWaitSeconds: z.int().min(0).max(3_600).optional(),
   /** Seconds for which a VM waits for its lost host, before it fails over and loses writes; see `replica-wait.ts`. */
-  replicaWaitSeconds: since(8, 'refuse', z.int().min(0).max(3_600).optional()),
+  replicaWaitSeconds: z.int().min(0).max(3_600).optional(),
   /**
    * Whether the cluster leaves its backup targets and channels alone: it runs no backup schedule, prunes nothing by
    * itself, and sends no warning. A restore sets it, because the original cluster may still use them.
    */
   paused: since(9, 'refuse', z.boolean().optional()),
   /** Whether all stopped VMs keep their vCPUs and memory. True when absent. */
-  reserveStopped: since(8, 'refuse', z.boolean().optional()),
+  reserveStopped: z.boolean().optional(),
   /** Virtual CPUs per thread, on hosts that configure neither `overcommit.vcpu` nor `capacity.vcpu`. 1 when absent. */
-  vcpuOvercommit: since(6, 'refuse', overcommitSchema.optional()),
+  vcpuOvercommit: overcommitSchema.optional(),
   /** The cluster's virtual IP, which follows the leader. Absent or empty for none. */
-  address: since(3, 'refuse', z.union([z.literal(''), addressSchema]).optional()),
+  address: z.union([z.literal(''), addressSchema]).optional(),
 });
 /** Settings for voters, leases and placement. */
 export type ClusterSettings = z.infer<typeof clusterSettingsSchema>;

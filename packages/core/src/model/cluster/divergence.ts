@@ -4,9 +4,6 @@
  */
 import { z } from 'zod';
 
-/** The first command format in which hosts compare their states. */
-export const COMPARED_SINCE = 7;
-
 /** Maximum number of witnesses that are recorded. */
 export const WITNESSES_MAX = 64;
 

@@ -2,7 +2,6 @@
 import { z } from 'zod';
 import { collectionMarkSchema } from '../collection/collection.ts';
 import { nameSchema } from '../names.ts';
-import { since } from '../since.ts';
 import { projectNameSchema, vmNameSchema } from '../vm/vm-name.ts';
 
 /** Maximum number of devices of a cluster. */
@@ -54,7 +53,7 @@ export const mappingSchema = z.discriminatedUnion('type', [
       .min(1)
       .max(FUNCTIONS_MAX),
     /** Replaces the option ROM of the first function. */
-    rom: since(7, 'refuse', romSchema.optional()),
+    rom: romSchema.optional(),
   }),
   z
     .strictObject({

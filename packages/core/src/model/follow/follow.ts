@@ -33,11 +33,6 @@ export const SUBJECT_MAX = 100;
 
 /** Maximum number of notes that a follow keeps of one commit. */
 export const FOLLOW_NOTES_MAX = 32;
-/**
- * The first command format in which follows build guests in advance, do not wait for guests that were already
- * unhealthy, retry, and let hosts and guests catch up.
- */
-export const UNATTENDED_SINCE = 8;
 
 /** The full id of a Git commit. */
 export const commitSchema = z.string().regex(/^[0-9a-f]{40}$/, 'the id of a commit has 40 hex digits');
@@ -67,7 +62,7 @@ export const followSettingsSchema = z.strictObject({
    * What a failure rolls back: only what has `failed`, or `all` of the commit. It is absent in a follow from before
    * command format 8, which rolls back everything.
    */
-  rollback: since(8, 'refuse', z.enum(['failed', 'all']).optional()),
+  rollback: z.enum(['failed', 'all']).optional(),
   /** The options of its rollouts. An absent one has the default of a rollout. */
   rollout: rolloutSpecSchema
     .omit({ flake: true, action: true, retry: true })
@@ -145,7 +140,7 @@ export const followItemSchema = referenceSchema.extend({
    * Set if the object gets an empty volume, although a former guest has left a volume behind. The step then waits for
    * an approval.
    */
-  startsEmpty: since(8, 'omit', z.literal(true).optional()),
+  startsEmpty: z.literal(true).optional(),
 });
 /** One object that a step changes. */
 export type FollowItem = z.infer<typeof followItemSchema>;
@@ -176,11 +171,11 @@ export const commitPlanSchema = z.strictObject({
   collections: z.array(followedCollectionSchema).max(FOLLOWED_COLLECTIONS_MAX),
   steps: z.array(followStepSchema).max(FOLLOWED_OBJECTS_MAX),
   /** The VMs that hosts can build in advance. */
-  builds: since(8, 'omit', z.array(plannedBuildSchema).max(FOLLOWED_OBJECTS_MAX).optional()),
+  builds: z.array(plannedBuildSchema).max(FOLLOWED_OBJECTS_MAX).optional(),
   /** The commit's notes, with the warnings first. */
-  notes: since(8, 'omit', notesSchema.optional()),
+  notes: notesSchema.optional(),
   /** The guests that stay rolled back, because the commit still has the build that they were rolled back from. */
-  held: since(8, 'omit', referencesSchema.optional()),
+  held: referencesSchema.optional(),
 });
 /** The plan for deploying a commit. */
 export type CommitPlan = z.infer<typeof commitPlanSchema>;

@@ -1,6 +1,5 @@
 /** The remote API of one host. */
 import { z } from 'zod';
-import { since } from '../since.ts';
 
 /**
  * A pin: the SHA-256 of a TLS public key (SubjectPublicKeyInfo in DER), in base64. curl's `--pinnedpubkey` uses the
@@ -13,7 +12,7 @@ export const endpointSchema = z.strictObject({
   /** Like `https://192.0.2.1:7443`, the best one first. */
   urls: z.array(z.string().max(300)).max(16),
   /** Its URL at the cluster's virtual IP, if it would answer there as the leader. */
-  clusterUrl: since(6, 'omit', z.string().max(300).optional()),
+  clusterUrl: z.string().max(300).optional(),
   /** The key in use, then the key that will replace it. Empty if clients must check the certificate against their CAs. */
   pins: z.array(pinSchema).max(2),
   /** The certificates of these keys, in PEM. */

@@ -64,45 +64,41 @@ export const hostFactsSchema = z.strictObject({
    * Set if the kernel's watchdog resets the host when fencing fails: the maximum seconds until that reset. See
    * `kernel-watchdog.ts`.
    */
-  resetSeconds: since(8, 'omit', z.int().min(1).max(600).optional()),
+  resetSeconds: z.int().min(1).max(600).optional(),
   /** Why the host runs fenced VMs without the kernel's watchdog, although it should use that where it can. */
   kernelWatchdogProblem: since(9, 'omit', z.string().max(256).optional()),
   /**
    * The last VM that was frozen late, by how many ms, and when by the wall clock. Absent if the host's n3xd knows of
    * none.
    */
-  lateFreeze: since(8, 'omit', z.strictObject({ vm: z.string().max(128), lateMs: z.int(), atMs: z.int() }).optional()),
+  lateFreeze: z.strictObject({ vm: z.string().max(128), lateMs: z.int(), atMs: z.int() }).optional(),
   /** Its pools as detected. Absent when it has not looked. */
   pools: z.array(poolFactsSchema).max(POOLS_MAX).optional(),
   /**
    * Leftovers of another cluster or host on its disks: microVMs by name, volumes by number. Absent if there are none.
    */
-  others: since(
-    3,
-    'omit',
-    z.strictObject({ vms: z.array(z.string().max(64)).max(64), volumes: z.int().min(0) }).optional(),
-  ),
+  others: z.strictObject({ vms: z.array(z.string().max(64)).max(64), volumes: z.int().min(0) }).optional(),
   /** The running microVMs that n3x does not manage. Absent if there are none. */
   unmanaged: since(9, 'omit', unmanagedGuestsSchema.optional()),
   /**
    * What the host has on its disks, but the cluster's state lacks since a recovery: microVMs by name, volumes as
    * `POOL/UID`.
    */
-  unrecorded: since(7, 'omit', z.strictObject({ vms: unrecordedSchema, volumes: unrecordedSchema }).optional()),
+  unrecorded: z.strictObject({ vms: unrecordedSchema, volumes: unrecordedSchema }).optional(),
   /** The data that removals have set aside on it, as `OWNER@DATE-TIME`, the newest first. */
-  setAside: since(8, 'omit', z.array(z.string().max(128)).max(SET_ASIDE_MAX).optional()),
+  setAside: z.array(z.string().max(128)).max(SET_ASIDE_MAX).optional(),
   /** How the host's own firewall blocks the traffic of VMs. Absent if it does not. */
-  firewall: since(3, 'omit', z.string().max(256).optional()),
+  firewall: z.string().max(256).optional(),
   /**
    * Why it cannot shape the traffic of its VMs, that is, imitate a slow or lossy link. Absent if it can, or need not.
    */
-  shaping: since(3, 'omit', z.string().max(256).optional()),
+  shaping: z.string().max(256).optional(),
   /** Its link for tagged VLANs. Absent if its configuration names none. */
-  trunk: since(3, 'omit', trunkSchema.optional()),
+  trunk: trunkSchema.optional(),
   /** Its bridges that n3x has not made. Absent if it cannot list them, and from older builds. */
-  bridges: since(6, 'omit', z.array(z.string().max(15)).max(BRIDGES_MAX).optional()),
+  bridges: z.array(z.string().max(15)).max(BRIDGES_MAX).optional(),
   /** The networks whose VLANs its bridges do not carry. Absent if there are none. */
-  blockedNetworks: since(7, 'omit', z.array(blockedNetworkSchema).max(BLOCKED_NETWORKS_MAX).optional()),
+  blockedNetworks: z.array(blockedNetworkSchema).max(BLOCKED_NETWORKS_MAX).optional(),
   /** Its addresses on all links, and the ports that its configuration gives to n3xd. Guests are kept from these. */
   listeners: since(
     9,
@@ -115,41 +111,37 @@ export const hostFactsSchema = z.strictObject({
       .optional(),
   ),
   /** Its hardware as of the start of its n3xd. Absent from older builds. */
-  hardware: since(6, 'omit', hostHardwareSchema.optional()),
+  hardware: hostHardwareSchema.optional(),
   /** Its remote API. Absent if it does not listen. */
-  api: since(4, 'omit', endpointSchema.optional()),
+  api: endpointSchema.optional(),
   /** The version of the Cedar language that it reads. Absent: 4.5, the first in n3x. */
-  policyLanguage: since(4, 'omit', z.int().optional()),
+  policyLanguage: z.int().optional(),
   /** The flake references in its settings `nix.nixpkgs` and `nix.microvm`. */
-  sources: since(6, 'omit', sourceRefsSchema.optional()),
+  sources: sourceRefsSchema.optional(),
   /** What its QEMU supports. Absent if it cannot run image-based VMs. */
-  qemu: since(6, 'omit', qemuFactsSchema.optional()),
+  qemu: qemuFactsSchema.optional(),
   /** Its CPU model and features. Absent if it cannot take part in live migrations. */
-  processor: since(6, 'omit', processorSchema.optional()),
+  processor: processorSchema.optional(),
   /** Whether its guests can get a vsock device. */
-  vsock: since(7, 'omit', z.boolean().optional()),
+  vsock: z.boolean().optional(),
   /**
    * Set while a probe of the host, such as the test of KVM, gives no answer. `holdsStarts`: VMs do not start until the
    * next try.
    */
-  doubt: since(7, 'omit', z.strictObject({ message: z.string().max(256), holdsStarts: z.boolean() }).optional()),
+  doubt: z.strictObject({ message: z.string().max(256), holdsStarts: z.boolean() }).optional(),
   /** The keys of its configuration whose directories are on a tmpfs or ramfs. Absent if there are none. */
-  inMemory: since(
-    7,
-    'omit',
-    z
-      .array(z.enum(['data_dir', 'microvm.state_dir']))
-      .max(2)
-      .optional(),
-  ),
+  inMemory: z
+    .array(z.enum(['data_dir', 'microvm.state_dir']))
+    .max(2)
+    .optional(),
   /** Its disks whose SMART data shows a problem. Absent if there are none. */
-  troubledDisks: since(7, 'omit', z.array(diskTroubleSchema).max(TROUBLED_DISKS_MAX).optional()),
+  troubledDisks: z.array(diskTroubleSchema).max(TROUBLED_DISKS_MAX).optional(),
   /** Its file systems that are short of bytes or inodes. Absent if there are none. */
-  shortages: since(8, 'omit', z.array(shortageSchema).max(SHORTAGES_MAX).optional()),
+  shortages: z.array(shortageSchema).max(SHORTAGES_MAX).optional(),
   /** When the certificate of its remote API is valid, by the wall clock. Absent unless it is from a CA. */
-  certificate: since(8, 'omit', z.strictObject({ fromMs: z.int(), toMs: z.int() }).optional()),
+  certificate: z.strictObject({ fromMs: z.int(), toMs: z.int() }).optional(),
   /** Its graphics cards, as text for people. Absent if it has none. */
-  gpus: since(6, 'omit', z.array(z.string().max(64)).max(16).optional()),
+  gpus: z.array(z.string().max(64)).max(16).optional(),
 });
 /** The capability of a host whose system n3x can change. */
 export const NIXOS = 'nixos';

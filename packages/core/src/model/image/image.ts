@@ -4,7 +4,6 @@ import { z } from 'zod';
 import { backupIdSchema, TARGETS_MAX } from '../backup/vm-backups.ts';
 import { collectionMarkSchema } from '../collection/collection.ts';
 import { nameSchema, nixSystemSchema } from '../names.ts';
-import { since } from '../since.ts';
 import { momentSchema, quiesceSchema } from '../snapshot/snapshot.ts';
 import { bootSchema, imageRefSchema } from '../vm/boot.ts';
 import { projectOf, qualifiedName, vmNameSchema } from '../vm/vm-name.ts';
@@ -48,19 +47,15 @@ export const imageSourceSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('catalogue'), entry: imageRefSchema.refine(isCatalogueRef) }),
   z.strictObject({ type: z.literal('upload'), sha256: sha256Schema.optional() }),
   /** One disk of an image-based VM in the image's project. */
-  since(
-    7,
-    'refuse',
-    z.strictObject({
-      type: z.literal('vm'),
-      vm: vmNameSchema,
-      /** Default: its first disk. */
-      volume: nameSchema.optional(),
-      /** Name or id of a snapshot of the VM. Default: its present data. */
-      snapshot: nameSchema.optional(),
-      quiesce: quiesceSchema,
-    }),
-  ),
+  z.strictObject({
+    type: z.literal('vm'),
+    vm: vmNameSchema,
+    /** Default: its first disk. */
+    volume: nameSchema.optional(),
+    /** Name or id of a snapshot of the VM. Default: its present data. */
+    snapshot: nameSchema.optional(),
+    quiesce: quiesceSchema,
+  }),
 ]);
 /** Where an image comes from. */
 export type ImageSource = z.infer<typeof imageSourceSchema>;

@@ -5,7 +5,6 @@
 
 import { z } from 'zod';
 import { PACKED_MAX } from '../placement/cpu-names.ts';
-import { since } from '../since.ts';
 
 /** The file in a VM's state directory with further arguments for QEMU. Only a runner that reads it can migrate live. */
 export const START_ARGUMENTS = 'n3x.args';
@@ -21,7 +20,7 @@ const packedSchema = z
   .string()
   .max(PACKED_MAX)
   .regex(/^[0-9a-f]{1,128}(?: [A-Za-z0-9][\w.-]{0,47})*$/);
-const cpuNameSetSchema = since(7, 'omit', packedSchema.optional());
+const cpuNameSetSchema = packedSchema.optional();
 
 /** The processor of a host. */
 export const processorSchema = z.strictObject({
@@ -66,7 +65,7 @@ export const bootStateSchema = z.strictObject({
   /** Features that are turned off by name. */
   without: cpuNameSetSchema,
   /** Set if it has a vsock device. */
-  vsock: since(7, 'omit', z.literal(true).optional()),
+  vsock: z.literal(true).optional(),
   /** Its memory, where that differs from the runner's. */
   memoryKib: z.int().min(1).optional(),
 });
@@ -82,9 +81,9 @@ export const moveModeSchema = z.enum(['live', 'cold']);
  */
 export const MOVE_OPTIONS = {
   /** Before command format 6, every move is offline. So `live` is refused then, and `cold` is just left out. */
-  way: since(6, 'refuse', since(6, 'omit', moveModeSchema.optional(), ['cold']), ['live']),
+  way: moveModeSchema.optional(),
   /** Limits the bandwidth of a live migration. */
-  mibPerSecond: since(6, 'omit', z.int().min(1).max(1_048_576).optional()),
+  mibPerSecond: z.int().min(1).max(1_048_576).optional(),
 } as const;
 
 /** The progress of a live migration. Both amounts may grow while the guest writes. */

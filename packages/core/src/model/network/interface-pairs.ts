@@ -42,10 +42,3 @@ export function pairInterfaces(old: readonly PairedInterface[], next: readonly P
   }
   return pairs;
 }
-
-/** The pairs before command format 7, where an interface stays only at its position. */
-export function pairByPosition(old: readonly PairedInterface[], next: readonly PairedInterface[]): InterfacePairs {
-  return next.map((entry, at) =>
-    old.some((one, from) => from === at && hasSameAttachment(one, entry)) ? at : undefined,
-  );
-}

@@ -1,7 +1,6 @@
 /** Which guests of a network may open connections to which others, and to which machines outside. */
 import { z } from 'zod';
 import { labelsSchema, nameSchema } from '../names.ts';
-import { since } from '../since.ts';
 import type { Vm } from '../vm/vm.ts';
 import { projectOf, vmNameSchema } from '../vm/vm-name.ts';
 import { parseRange } from './ip.ts';
@@ -45,7 +44,7 @@ export const networkRuleSchema = z
      * The machines outside that the rule allows connections to, instead of `to`. Once a VM matches the `from` of any
      * such rule, it reaches only the outside machines that these rules name.
      */
-    outside: since(6, 'refuse', outsideSchema.optional()),
+    outside: outsideSchema.optional(),
     /** The ports that the rule allows. Absent: all traffic. */
     ports: z.array(rulePortsSchema).min(1).max(PORTS_MAX).optional(),
   })

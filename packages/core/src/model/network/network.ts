@@ -12,9 +12,7 @@
 
 import { z } from 'zod';
 import { collectionMarkSchema } from '../collection/collection.ts';
-import { SHAPES } from '../host/link-profile.ts';
 import { annotationsSchema, nameSchema } from '../names.ts';
-import { since } from '../since.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
 import { bridgeNameSchema } from './bridge.ts';
 import { contains, FAMILIES, type Family, formatAddress, only, parseAddress, parseRange, parseSubnet } from './ip.ts';
@@ -34,7 +32,7 @@ import { type NetworkRule, networkRuleSchema, networkRulesSchema } from './netwo
  * The name of a link profile: the latency, bandwidth and loss that traffic shaping imposes. Command formats before 6
  * know only the built-in profiles.
  */
-export const shapeNameSchema = since(6, 'refuse', nameSchema, (name) => !SHAPES.some((one) => one === name));
+export const shapeNameSchema = nameSchema;
 
 /** Maximum number of networks of a cluster. */
 export const NETWORK_LIMIT = 1024;
@@ -92,27 +90,23 @@ function checkSubnet(family: Family, spec: NetworkSubnet, context: z.RefinementC
 const vlanSchema = z.int().min(1).max(VLAN_MAX);
 const taggedVlansSchema = z.array(vlanSchema).min(1).max(TAGGED_VLANS_MAX);
 
-function hasBridge(link: unknown): boolean {
-  return typeof link === 'object' && link !== null && 'bridge' in link && link.bridge !== undefined;
-}
-
 /** How hosts connect the guests of a network to each other. */
 export const networkLinkSchema = z
   .strictObject({
     /** Number of the VXLAN between the hosts. `auto`: a number that no other network of the cluster has. */
     vxlan: z.union([z.literal('auto'), z.int().min(1).max(VXLAN_MAX)]).optional(),
     /** Number of the VLAN, in place of a VXLAN: on `bridge`, or else on the hosts' trunks. Guests see no tags. */
-    vlan: since(7, 'refuse', vlanSchema.optional(), (_, link) => hasBridge(link)),
+    vlan: vlanSchema.optional(),
     /** A bridge that the hosts already have. n3x only adds its own ports to it. */
-    bridge: since(6, 'refuse', bridgeNameSchema.optional()),
+    bridge: bridgeNameSchema.optional(),
     /**
      * Only with `bridge`, where it is the default: a DHCP server behind the bridge gives the guests their addresses.
      */
-    dhcp: since(6, 'refuse', z.literal('external').optional()),
+    dhcp: z.literal('external').optional(),
     /** With `bridge`: the VLANs that guests send and receive with tags. Such guests may be routers, so n3x does not filter them. */
-    trunk: since(7, 'refuse', taggedVlansSchema.optional()),
+    trunk: taggedVlansSchema.optional(),
     /** With `trunk`, in place of `vlan`: guests are also on the untagged network of the bridge. */
-    untagged: since(7, 'refuse', z.literal(true).optional()),
+    untagged: z.literal(true).optional(),
     /** `external`: a router on the VLAN has the gateway's address. Absent: every host is the gateway of its guests. */
     gateway: z.literal('external').optional(),
     /** Largest packet of the guests, in bytes. */
@@ -156,13 +150,13 @@ export const networkSpecSchema = z
     /** How long, in s, a released address is held back. */
     holdSeconds: holdSchema.default(DEFAULT_HOLD_SECONDS),
     /** Absent: somebody else connects the guests, for example with a bridge of the host. */
-    link: since(3, 'refuse', networkLinkSchema.optional()),
+    link: networkLinkSchema.optional(),
     /** Who may open connections to whom. Absent: everybody to everybody. Only with `link`. */
-    rules: since(3, 'refuse', networkRulesSchema.optional()),
+    rules: networkRulesSchema.optional(),
     /** Set if the rules are kept but not enforced. */
-    open: since(3, 'refuse', z.literal(true).optional()),
+    open: z.literal(true).optional(),
     /** The link profile with which the guests' traffic is shaped. Only with `link`. */
-    shape: since(3, 'refuse', shapeNameSchema.optional()),
+    shape: shapeNameSchema.optional(),
   })
   .superRefine((spec, context) => {
     if (spec.link?.bridge !== undefined) {
@@ -203,26 +197,26 @@ export const networkChangesSchema = z
     exclude: z.array(rangeSchema).max(128).optional(),
     holdSeconds: holdSchema.optional(),
     /** Null removes the rules: everything is allowed again. */
-    rules: since(3, 'refuse', networkRulesSchema.nullable().optional()),
-    addRule: since(3, 'refuse', networkRuleSchema.optional()),
+    rules: networkRulesSchema.nullable().optional(),
+    addRule: networkRuleSchema.optional(),
     /** Without this, a new rule is refused if its `from` or its `to` matches no VM on the network. */
-    force: since(3, 'refuse', z.literal(true).optional()),
+    force: z.literal(true).optional(),
     /**
      * Removes one rule. The network still blocks connections that no rule allows, even after its last rule is removed.
      */
-    removeRule: since(3, 'refuse', networkRuleSchema.optional()),
+    removeRule: networkRuleSchema.optional(),
     /** What happens to connections that no rule allows. */
-    default: since(3, 'refuse', z.enum(['open', 'closed']).optional()),
+    default: z.enum(['open', 'closed']).optional(),
     /**
      * Only on a bridge: the VLAN of the guests' untagged frames. Null puts them on the bridge's untagged network, or,
      * on a trunk, leaves them only the tagged VLANs.
      */
-    vlan: since(7, 'refuse', vlanSchema.nullable().optional()),
+    vlan: vlanSchema.nullable().optional(),
     /** Only for a trunk: its tagged VLANs, and whether it also has the untagged network. */
-    trunk: since(7, 'refuse', taggedVlansSchema.optional()),
-    untagged: since(7, 'refuse', z.boolean().optional()),
+    trunk: taggedVlansSchema.optional(),
+    untagged: z.boolean().optional(),
     /** Null ends the shaping. */
-    shape: since(3, 'refuse', shapeNameSchema.nullable().optional()),
+    shape: shapeNameSchema.nullable().optional(),
   })
   .refine((changes) => Object.keys(changes).length > 0, 'name at least one change');
 export type NetworkChanges = z.infer<typeof networkChangesSchema>;

@@ -1,7 +1,6 @@
 /** Placement rules and preferences, as users write them. */
 import { z } from 'zod';
 import { type Labels, labelKeySchema, labelsSchema, labelValueSchema, nameSchema, nixSystemSchema } from '../names.ts';
-import { since } from '../since.ts';
 
 /**
  * How to choose among the hosts that fit. `most-available`: the host with the most free resources. `least-available`:
@@ -71,7 +70,7 @@ export const placementSchema = z
     /** Nix system that its host must have. */
     system: nixSystemSchema.optional(),
     /** Hosts of another system may emulate `system`. */
-    emulate: since(6, 'refuse', z.literal(true).optional()),
+    emulate: z.literal(true).optional(),
     /** Features that its host must have, such as `kvm`. */
     features: ruleListSchema(featureSchema).optional(),
     /**

@@ -4,7 +4,6 @@ import { collectionMarkSchema } from '../collection/collection.ts';
 import { shownUrl } from '../image/image-names.ts';
 import { annotationsSchema, attributeSchema, flakeRefSchema, nameSchema } from '../names.ts';
 import { strategySchema } from '../placement/placement.ts';
-import { since } from '../since.ts';
 import { maxRetained } from '../snapshot/retention.ts';
 import type { Snapshot } from '../snapshot/snapshot.ts';
 import { type Vm, type VmSpec, vmResources } from '../vm/vm.ts';
@@ -49,7 +48,7 @@ export const quotasSchema = z.strictObject({
   diskMib: quotaSchema.optional(),
   vms: quotaSchema.optional(),
   /** Snapshots can have only a maximum, and no guarantee. */
-  snapshotMib: since(6, 'refuse', quotaSchema.optional()),
+  snapshotMib: quotaSchema.optional(),
 });
 /** The quotas of a project. */
 export type Quotas = z.infer<typeof quotasSchema>;
@@ -65,7 +64,7 @@ export const quotaChangesSchema = z.strictObject({
   memoryMib: quotaChangeSchema.optional(),
   diskMib: quotaChangeSchema.optional(),
   vms: quotaChangeSchema.optional(),
-  snapshotMib: since(6, 'refuse', quotaChangeSchema.optional()),
+  snapshotMib: quotaChangeSchema.optional(),
 });
 export type QuotaChanges = z.infer<typeof quotaChangesSchema>;
 
@@ -95,7 +94,7 @@ export const approvedSchema = z.strictObject({
   sources: z.array(sourceSchema).max(APPROVED_MAX).default([]),
   networks: z.array(nameSchema).max(APPROVED_MAX).default([]),
   /** URLs that hosts may download as images. Unlike a source, that runs nothing on a host. */
-  images: since(7, 'refuse', z.array(approvedImageSchema).max(APPROVED_MAX).optional()),
+  images: z.array(approvedImageSchema).max(APPROVED_MAX).optional(),
 });
 /** What a project approves. */
 export type Approved = z.infer<typeof approvedSchema>;

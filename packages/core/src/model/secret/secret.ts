@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 import { nameSchema } from '../names.ts';
-import { since } from '../since.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
 import { SECRET_BYTES_MAX, VM_SECRETS_MAX } from './secret-limits.ts';
 
@@ -30,7 +29,7 @@ export const sealKeysSchema = z.array(recipientSchema).min(1).max(SEAL_KEYS_MAX)
 export const wrapSchema = z.strictObject({
   hostId: z.int().min(NO_HOST_ID),
   /** The backup target whose key opens it. */
-  target: since(7, 'refuse', nameSchema.optional()),
+  target: nameSchema.optional(),
   recipient: recipientSchema,
   /** An age file, in base64. */
   key: z.string().max(512),

@@ -3,7 +3,6 @@
 import { z } from 'zod';
 import { collectionMarkSchema } from '../collection/collection.ts';
 import { LABELS_MAX } from '../names.ts';
-import { since } from '../since.ts';
 import { PINS_MAX, pinSchema } from '../vm/built.ts';
 import { REVISIONS_MAX } from '../vm/revision.ts';
 import { type Vm, type VmSpec, vmSpecSchema } from '../vm/vm.ts';
@@ -28,7 +27,7 @@ export const maxUnavailableSchema = z.int().min(1).max(REPLICAS_MAX);
  * What happens when an update fails on a member. `rollback`: all members roll back. `pause`: only the failed member
  * does. `keep`: no member does, because the new programs may have converted the failed member's data.
  */
-export const onFailureSchema = since(6, 'refuse', z.enum(['pause', 'rollback', 'keep']), ['keep']);
+export const onFailureSchema = z.enum(['pause', 'rollback', 'keep']);
 /** What happens when an update fails on a member. */
 export type OnFailure = z.infer<typeof onFailureSchema>;
 

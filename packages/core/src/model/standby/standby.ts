@@ -1,8 +1,6 @@
 /** Standby hosts: hosts that hold the runner of a VM in advance, so that a failover builds nothing. */
 import { z } from 'zod';
 
-/** The first command format with standby hosts. */
-export const STANDBY_SINCE = 6;
 /** The usual number of standby hosts of a VM. With two, one may be down or full when the VM's host fails. */
 export const STANDBY_WANTED = 2;
 /** Maximum number of standby hosts of a VM. It gets more than two only while none is ready. */

@@ -1,6 +1,5 @@
 /** The machine of an image-based VM, which boots from a disk, a CD-ROM or the network. Nix builds nothing for it. */
 import { z } from 'zod';
-import { since } from '../since.ts';
 import {
   BOOT_DEVICES,
   CDROMS,
@@ -46,7 +45,7 @@ export const bootSchema = z.strictObject({
    * The number of queues of each virtio card on a tap. The default is one for each vCPU, up to 8, or just one with
    * hardware revision 1.
    */
-  netQueues: since(7, 'refuse', z.int().min(1).max(NET_QUEUES_MAX)).optional(),
+  netQueues: z.int().min(1).max(NET_QUEUES_MAX).optional(),
   /** The uuid in its SMBIOS tables. Default: its instance id. */
   uuid: z.guid().optional(),
   /** The boot order. Disks are tried in the order of the volumes. */

@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 import { flakeRefSchema } from '../names.ts';
-import { since } from '../since.ts';
 import { machineTypeSchema } from './boot.ts';
 
 /** Maximum number of flake references of one VM: its modules, nixpkgs and microvm.nix. */
@@ -16,7 +15,7 @@ export const SOURCE_ROLES = ['nixpkgs', 'microvm'] as const;
 export type SourceRole = (typeof SOURCE_ROLES)[number];
 
 /** The confined host that has reported something for which no server vouches; see `machine/vm/vouching.ts`. */
-export const agentIdSchema = since(6, 'omit', z.int().min(1).optional());
+export const agentIdSchema = z.int().min(1).optional();
 
 /** A pin: a flake reference and what it resolved to. */
 export const pinSchema = z.strictObject({
@@ -32,7 +31,7 @@ export const pinSchema = z.strictObject({
   /**
    * The default source (nixpkgs or microvm.nix) that this pin resolves. Absent if the VM's spec names the reference.
    */
-  role: since(6, 'omit', z.enum(SOURCE_ROLES).optional()),
+  role: z.enum(SOURCE_ROLES).optional(),
   agentId: agentIdSchema,
 });
 /** A flake reference and what it resolved to. */
@@ -46,21 +45,17 @@ const builtFields = {
   runner: z.string().max(512),
   pins: z.array(pinSchema).max(PINS_MAX),
   /** Only for a generated NixOS VM. Its later builds keep the value. */
-  stateVersion: since(6, 'omit', stateVersionSchema.optional()),
+  stateVersion: stateVersionSchema.optional(),
   /** Only for an image-based VM. Its later builds keep the value. */
-  machineType: since(6, 'omit', machineTypeSchema.optional()),
+  machineType: machineTypeSchema.optional(),
   /**
    * Set if the runner was made from a template, which generated NixOS VMs share: the hash of that template's flake. VMs
    * with the same hash can use the same template.
    */
-  template: since(
-    6,
-    'omit',
-    z
-      .string()
-      .regex(/^[0-9a-f]{32}$/)
-      .optional(),
-  ),
+  template: z
+    .string()
+    .regex(/^[0-9a-f]{32}$/)
+    .optional(),
 } as const;
 
 /** A runner and the inputs it was built from. */

@@ -1,7 +1,6 @@
 /** Probes that check a guest, and what happens when its process ends. */
 import { z } from 'zod';
 import { argvSchema } from '../argv.ts';
-import { since } from '../since.ts';
 import { HEALTH_DEFAULTS, RESTART_DEFAULTS } from './health-defaults.ts';
 
 const portSchema = z.int().min(1).max(65_535);
@@ -18,7 +17,7 @@ export const probeSchema = z.discriminatedUnion('type', [
   /** The guest's systemd has sent READY=1 to its runner's unit (sd_notify(3)), and no STOPPING=1 since. */
   z.strictObject({ type: z.literal('notify') }),
   /** qemu-guest-agent in the guest answers. */
-  since(7, 'refuse', z.strictObject({ type: z.literal('agent') })),
+  z.strictObject({ type: z.literal('agent') }),
   /** A TCP connection opens and stays open. `port` is the guest's: forwarded, or at its address on a tap or bridge. */
   z.strictObject({ type: z.literal('tcp'), port: portSchema }),
   /** `GET path` answers 200 to 399. `port` as for `tcp`. */

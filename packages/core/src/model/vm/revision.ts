@@ -44,13 +44,13 @@ export const evaluatedSchema = z.strictObject({
   /** Number of volumes and host directories that it keeps data in. Absent when this was not evaluated. */
   disks: z.int().min(0).optional(),
   /** The disk images and shares in which its own Nix code keeps data. Absent when this was not evaluated. */
-  places: since(8, 'omit', dataPlacesSchema.optional()),
+  places: dataPlacesSchema.optional(),
   /** Its taps, in the order of its interfaces. Absent when there are none, or when this was not evaluated. */
-  taps: since(3, 'omit', z.array(evaluatedTapSchema).max(TAPS_MAX).optional()),
+  taps: z.array(evaluatedTapSchema).max(TAPS_MAX).optional(),
   /** The MACs in the runner of a user's own Nix code. Absent when there are none. */
   macs: since(9, 'omit', guestMacsSchema.optional()),
   /** Absent when it would be empty. */
-  guest: since(8, 'omit', evaluatedGuestSchema.optional()),
+  guest: evaluatedGuestSchema.optional(),
 });
 /** Resources, as evaluated from a configuration. */
 export type Evaluated = z.infer<typeof evaluatedSchema>;

@@ -7,9 +7,8 @@ import { hasOwnCode } from '../volume/vm-data.ts';
 import { isFenced, type VmSpec } from './vm.ts';
 
 /** Returns an error message if a VM has `maxLossSeconds`, but lacks the failover or the volumes that this needs. */
-export function maxLossProblem(name: string, spec: VmSpec, mayHaveVolumes = true): string | undefined {
-  if (spec.maxLossSeconds === undefined || (isFenced(spec) && mayHaveVolumes && spec.disposable !== true))
-    return undefined;
+export function maxLossProblem(name: string, spec: VmSpec): string | undefined {
+  if (spec.maxLossSeconds === undefined || (isFenced(spec) && spec.disposable !== true)) return undefined;
   return `VM ${name} has a limit for lost data, which needs --failover restart and volumes that n3x manages and keeps`;
 }
 

@@ -3,27 +3,21 @@
  * them again at each start.
  */
 import { z } from 'zod';
-import { since } from '../since.ts';
-import { DISK_CACHES, DISK_RATE_MAX, FIRST_HARDWARE, NEWEST_HARDWARE, PANIC_HARDWARE } from './hardware-revision.ts';
+import { DISK_CACHES, DISK_RATE_MAX, FIRST_HARDWARE, NEWEST_HARDWARE } from './hardware-revision.ts';
 
 /**
  * A revision of the virtual hardware. The field needs command format 7, and revisions with a panic device need format
  * 8.
  */
-export const hardwareRevisionSchema = since(
-  8,
-  'refuse',
-  since(7, 'refuse', z.int().min(FIRST_HARDWARE).max(NEWEST_HARDWARE)),
-  (revision) => revision >= PANIC_HARDWARE,
-);
+export const hardwareRevisionSchema = z.int().min(FIRST_HARDWARE).max(NEWEST_HARDWARE);
 
 /** The settings for all volumes of a VM. A change restarts it. */
 export const diskSettingFields = {
   /** Default: `none`. */
-  diskCache: since(7, 'refuse', z.enum(DISK_CACHES)).optional(),
+  diskCache: z.enum(DISK_CACHES).optional(),
   /** Limits the reads and writes of all its volumes together. */
-  diskMibPerSecond: since(7, 'refuse', z.int().min(1).max(DISK_RATE_MAX)).optional(),
-  diskIops: since(7, 'refuse', z.int().min(1).max(10_000_000)).optional(),
+  diskMibPerSecond: z.int().min(1).max(DISK_RATE_MAX).optional(),
+  diskIops: z.int().min(1).max(10_000_000).optional(),
 };
 /** The settings for all volumes of a VM. */
 export type DiskSettings = z.infer<z.ZodObject<typeof diskSettingFields>>;

@@ -11,7 +11,6 @@ import { deviceNameSchema, FUNCTIONS_MAX } from '../device/device.ts';
 import { attributeSchema, flakeRefSchema, nameSchema } from '../names.ts';
 import { macProblem } from '../network/mac.ts';
 import { networkChoiceSchema } from '../network/vm-address.ts';
-import { since } from '../since.ts';
 import { SSH_KEYS_MAX } from '../user/ssh-key.ts';
 import { sshKeySchema } from '../user/ssh-key-schema.ts';
 import { diskFileSystemSchema, volumeSizeSchema, volumeUidSchema } from '../volume/volume.ts';
@@ -43,7 +42,7 @@ export const volumeSchema = z.strictObject({
     .regex(/^\/[^\s"'`$\\]*$/, 'a mount point is an absolute path without spaces, quotes, $ or backslashes')
     .max(255)
     .optional(),
-  fsType: since(6, 'refuse', diskFileSystemSchema.default('ext4'), ['none']),
+  fsType: diskFileSystemSchema.default('ext4'),
   /** Pool on its host that holds the image; the default pool when absent. */
   pool: nameSchema.optional(),
   /** Whether it is kept when the VM is deleted. */
@@ -51,9 +50,9 @@ export const volumeSchema = z.strictObject({
   /** Uid of an existing volume without a VM to use here. Its size, file system and pool stay as they are. */
   from: volumeUidSchema.optional(),
   /** The image that it begins as a copy of. Only with `boot`. Its file system is then `none`. */
-  image: since(6, 'refuse', imageRefSchema.optional()),
+  image: imageRefSchema.optional(),
   /** The controller that the disk is attached to. Only with `boot`. Default: `boot.diskBus`. */
-  bus: since(6, 'refuse', diskBusSchema.optional()),
+  bus: diskBusSchema.optional(),
 });
 
 /** Maximum number of volumes of one VM. */
@@ -70,17 +69,13 @@ const interfaceNameSchema = z
 const networkFields = networkChoiceSchema.partial().shape;
 
 /** The guest's MAC, unique in the cluster. Absent: the cluster allocates one. */
-const mac = since(
-  6,
-  'refuse',
-  z
-    .string()
-    .superRefine((text, context) => {
-      const message = macProblem(text);
-      if (message !== undefined) context.addIssue({ code: 'custom', message });
-    })
-    .optional(),
-);
+const mac = z
+  .string()
+  .superRefine((text, context) => {
+    const message = macProblem(text);
+    if (message !== undefined) context.addIssue({ code: 'custom', message });
+  })
+  .optional();
 
 /** A network interface (`microvm.interfaces`). The cluster allocates its tap name and addresses. */
 export const interfaceSchema = z.discriminatedUnion('type', [
@@ -120,7 +115,7 @@ export const forwardSchema = z.strictObject({
   hostPort: portSchema.optional(),
   guestPort: portSchema,
   /** This port of the cluster's virtual IP also leads to the guest, on any host. Unique in the cluster. */
-  clusterPort: since(6, 'refuse', portSchema.optional()),
+  clusterPort: portSchema.optional(),
 });
 
 /** A host port that is forwarded to the guest. */
@@ -167,11 +162,6 @@ function devicesProblem(source: {
   return clashingShare && `something else is mounted at ${clashingShare.mountPoint} too`;
 }
 
-/** Whether a source has forwarded ports but no user networking, so that the host's firewall must forward them. */
-function needsFirewallForwards(forwards: readonly Forward[], source: unknown): boolean {
-  return forwards.length > 0 && !forwardsItself(source as InlineSource);
-}
-
 /** A guest described inline. n3x writes its flake, or with `boot` its runner. */
 export const inlineSourceSchema = z
   .strictObject({
@@ -179,14 +169,14 @@ export const inlineSourceSchema = z
     hypervisor: hypervisorSchema.default('qemu'),
     volumes: z.array(volumeSchema).max(VOLUMES_MAX).default([]),
     interfaces: z.array(interfaceSchema).max(INTERFACES_MAX).default([]),
-    forwards: since(3, 'refuse', z.array(forwardSchema).max(32).default([]), needsFirewallForwards),
+    forwards: z.array(forwardSchema).max(32).default([]),
     modules: z.array(guestModuleSchema).max(16).default([]),
     /** PCI and USB devices, by their names in the cluster. */
-    devices: since(6, 'refuse', z.array(deviceNameSchema).min(1).max(FUNCTIONS_MAX).optional()),
+    devices: z.array(deviceNameSchema).min(1).max(FUNCTIONS_MAX).optional(),
     /** Folders of its host, by the names of their devices. */
-    shares: since(6, 'refuse', z.array(shareSchema).min(1).max(FUNCTIONS_MAX).optional()),
+    shares: z.array(shareSchema).min(1).max(FUNCTIONS_MAX).optional(),
     /** Keys that may log in as root by ssh. Absent: n3x adds no ssh server to the guest. */
-    sshKeys: since(3, 'refuse', z.array(sshKeySchema).min(1).max(SSH_KEYS_MAX).optional()),
+    sshKeys: z.array(sshKeySchema).min(1).max(SSH_KEYS_MAX).optional(),
     /** Flake references that override those in the host's configuration. */
     nixpkgs: flakeRefSchema.optional(),
     microvm: flakeRefSchema.optional(),
@@ -194,7 +184,7 @@ export const inlineSourceSchema = z
     hardware: hardwareRevisionSchema.optional(),
     ...diskSettingFields,
     /** Set for an image-based VM. The volumes of its firmware and TPM are added if they are missing. */
-    boot: since(6, 'refuse', bootSchema.optional()),
+    boot: bootSchema.optional(),
   })
   .overwrite((source) => {
     const { boot } = source;

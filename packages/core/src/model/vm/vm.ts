@@ -74,23 +74,19 @@ export const vmSpecSchema = z
       .max(64 * 1_048_576)
       .default(512),
     /** The CPU of a guest on QEMU: `MODEL[,+FLAG,-FLAG]`. Absent: the best model with which the VM can migrate live. */
-    cpu: since(
-      7,
-      'refuse',
-      z
-        .string()
-        .max(512)
-        .regex(/^[!-~]+$/, 'write it like x86-64-v3,+pcid,-aes')
-        .optional(),
-    ),
+    cpu: z
+      .string()
+      .max(512)
+      .regex(/^[!-~]+$/, 'write it like x86-64-v3,+pcid,-aes')
+      .optional(),
     labels: labelsSchema.default({}),
     /** Secrets of its project that the guest gets as files. */
-    secrets: since(4, 'refuse', vmSecretsSchema.optional()),
+    secrets: vmSecretsSchema.optional(),
     placement: placementSchema.default({ requireLabels: {} }),
     /** When resources are short, VMs with a higher priority go first and may preempt others. 0 when absent. */
     priority: z.int().min(-1000).max(1000).optional(),
     /** It keeps its vCPUs and memory while it is stopped, whatever the cluster's setting is. */
-    reserve: since(8, 'refuse', z.literal(true).optional()),
+    reserve: z.literal(true).optional(),
     /**
      * Whether its data may be lost whenever it gets another host, as in a preemption or a failover. Default: true for
      * an inline source without volumes.
@@ -102,7 +98,7 @@ export const vmSpecSchema = z
      */
     hostAccess: since(9, 'refuse', z.literal(true).optional()),
     /** Paths that have the same data on all hosts. Images and shares below them do not keep the VM on its host. */
-    sharedStorage: since(8, 'refuse', z.array(placePathSchema).min(1).max(PLACES_MAX).optional()),
+    sharedStorage: z.array(placePathSchema).min(1).max(PLACES_MAX).optional(),
     /**
      * Data outside its volumes that its backups lack on purpose: paths of images and shares, on the host or in the
      * guest, and names of shared folders and devices.
@@ -120,13 +116,13 @@ export const vmSpecSchema = z
      * What happens when its host is lost. Default: see {@link vmFailover}. With `off` and `stay` it waits for the host, and
      * `stay` also keeps it there in a drain.
      */
-    failover: since(7, 'refuse', z.enum([...failoverSchema.options, 'off']), ['off']).optional(),
+    failover: z.enum([...failoverSchema.options, 'off']).optional(),
     /**
      * Seconds that it waits for a lost host after the lease has ended, before it is restarted elsewhere. 0 when absent.
      */
     hostLossGraceSeconds: z.int().min(0).max(86_400).optional(),
     /** With `failover: restart`: it fails over automatically if its newest replica is at most this many seconds old. */
-    maxLossSeconds: since(5, 'refuse', maxLossSecondsSchema.optional()),
+    maxLossSeconds: maxLossSecondsSchema.optional(),
     /** How n3x detects that the guest has booted. */
     readiness: probeSchema.default(DEFAULT_READINESS),
     /**
@@ -140,11 +136,11 @@ export const vmSpecSchema = z
     /** Seconds that a guest may take to shut down. Then it is killed, unless it has data and this is the default. */
     stopTimeoutSeconds: z.int().min(1).max(3600).default(60),
     /** A running NixOS guest switches to a new build in place, and reboots only if it must. */
-    switch: since(8, 'refuse', z.literal(true).optional()),
+    switch: z.literal(true).optional(),
     /** It starts when these VMs or sets are ready, and stops before them. */
-    after: since(7, 'refuse', afterSchema.optional()),
+    after: afterSchema.optional(),
     /** Seconds after which it starts without them. 300 when absent. */
-    afterTimeoutSeconds: since(7, 'refuse', z.int().min(1).max(86_400).optional()),
+    afterTimeoutSeconds: z.int().min(1).max(86_400).optional(),
   })
   .superRefine((spec, context) => {
     const { source } = spec;
@@ -244,60 +240,52 @@ export const vmStatusSchema = z.strictObject({
   /** Store path of the runner that the process was started from. */
   bootedRunner: z.string().max(512).optional(),
   /** Store path of the runner whose system the guest has switched to since its boot. */
-  switchedRunner: since(8, 'omit', z.string().max(512).optional()),
+  switchedRunner: z.string().max(512).optional(),
   /**
    * Set from the start of a switch (an update in place, without a reboot) until the guest has confirmed that it keeps
    * the new system.
    */
-  switching: since(8, 'omit', z.literal(true).optional()),
+  switching: z.literal(true).optional(),
   /** Why the build of this generation needs or needed a reboot, although the spec asks for a switch. */
-  rebootCause: since(
-    8,
-    'omit',
-    z.strictObject({ generation: z.int().min(1), message: z.string().max(512) }).optional(),
-  ),
+  rebootCause: z.strictObject({ generation: z.int().min(1), message: z.string().max(512) }).optional(),
   /** Id of the confined host that reported these runners, if any. */
   agentId: agentIdSchema,
   /** The current or the booted runner, if n3x did not build it. */
-  foreignRunner: since(8, 'omit', z.string().max(512).optional()),
+  foreignRunner: z.string().max(512).optional(),
   /** Resources that the built configuration needs, read from its evaluation. */
   evaluated: evaluatedSchema.optional(),
   /** Inputs of its last build. */
-  built: since(3, 'omit', knownBuildSchema.optional()),
+  built: knownBuildSchema.optional(),
   /** Number of recent automatic restarts after its process exited. */
   startedAgain: z.int().min(1).optional(),
   /** Set when n3x has given up starting it although it should run. */
   halt: haltSchema.optional(),
   /** Describes its last stop on this host, if that stop had to kill it. */
-  killed: since(6, 'omit', killedSchema.optional()),
+  killed: killedSchema.optional(),
   /** The I/O backends of its disks and network cards. */
-  io: since(7, 'omit', vmIoSchema).optional(),
+  io: vmIoSchema.optional(),
   /** QEMU's run state while the guest is paused, such as `io-error`. */
-  runState: since(7, 'omit', z.string().max(64).optional()),
+  runState: z.string().max(64).optional(),
   /** The virtual hardware that its guest has booted with. Set while it has a process that can migrate live. */
-  bootState: since(6, 'omit', bootStateSchema.optional()),
+  bootState: bootStateSchema.optional(),
   /** Set while its process runs without KVM. */
-  emulated: since(7, 'omit', z.literal(true).optional()),
+  emulated: z.literal(true).optional(),
   /** Set while the guest agent cannot correct the clock after a pause. */
-  clockNotSet: since(7, 'omit', z.literal(true).optional()),
+  clockNotSet: z.literal(true).optional(),
   /** The failed units that its guest has last reported. A guest from a user's flake needs `guest-switch` for that. */
-  failedUnits: since(8, 'omit', failedUnitsSchema.optional()),
+  failedUnits: failedUnitsSchema.optional(),
   /** Set while it waits for the VMs in `after`: the Raft index at which it began. */
-  waitIndex: since(7, 'omit', z.int().min(1).optional()),
+  waitIndex: z.int().min(1).optional(),
   /**
    * The highest `waitIndex` of a waiting VM for which this VM's host has confirmed that this VM is ready. It proves
    * that the readiness is not older than the wait.
    */
-  readyIndex: since(7, 'omit', z.int().min(1).optional()),
+  readyIndex: z.int().min(1).optional(),
   /** The VMs in `after` that were not ready when its process started. */
-  skipped: since(
-    7,
-    'omit',
-    z
-      .array(z.strictObject({ name: z.string().max(128), why: z.enum(['late', 'failing', 'stopped', 'missing']) }))
-      .max(AFTER_MAX)
-      .optional(),
-  ),
+  skipped: z
+    .array(z.strictObject({ name: z.string().max(128), why: z.enum(['late', 'failing', 'stopped', 'missing']) }))
+    .max(AFTER_MAX)
+    .optional(),
 });
 /** The state that the VM's host last reported. */
 export type VmStatus = z.infer<typeof vmStatusSchema>;

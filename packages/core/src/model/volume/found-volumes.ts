@@ -2,7 +2,6 @@
 
 import { z } from 'zod';
 import { nameSchema } from '../names.ts';
-import { since } from '../since.ts';
 import { VOLUMES_MAX } from '../vm/vm-source.ts';
 import { declarationSchema } from './data-place.ts';
 import { fileSystemSchema, volumeSizeSchema, volumeUidSchema } from './volume.ts';
@@ -14,7 +13,7 @@ const foundVolumeSchema = z.strictObject({
   pool: nameSchema,
   sizeMib: volumeSizeSchema,
   fsType: fileSystemSchema,
-  declared: since(8, 'omit', declarationSchema.optional()),
+  declared: declarationSchema.optional(),
 });
 /** A volume that a guest uses. */
 export type GuestVolume = z.infer<typeof foundVolumeSchema>;

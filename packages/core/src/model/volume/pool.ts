@@ -27,11 +27,11 @@ export const poolSettingsSchema = z.strictObject({
   /** 1 when absent. */
   overcommit: poolOvercommitSchema.optional(),
   /** Seconds between two replicas of its volumes, unless a volume has its own setting. Absent: no replicas. */
-  replicateSeconds: since(5, 'omit', intervalSecondsSchema.optional()),
+  replicateSeconds: intervalSecondsSchema.optional(),
   /** Number of other hosts that hold a replica. 1 when absent. */
-  replicas: since(5, 'omit', replicaCountSchema.optional()),
+  replicas: replicaCountSchema.optional(),
   /** Set when other hosts can use its volumes without a copy. */
-  mirror: since(5, 'omit', mirrorEngineSchema.optional()),
+  mirror: mirrorEngineSchema.optional(),
   /** Set if it takes all volumes even while it is in memory. */
   allowsTmpfs: since(9, 'omit', z.literal(true).optional()),
 });
@@ -114,18 +114,18 @@ export const poolFactsSchema = z.strictObject({
   /** Size of its file system in MiB. */
   sizeMib: z.int().min(0),
   /** What the pool can do. Absent when the host has not tried yet. */
-  can: since(5, 'omit', poolAbilitiesSchema.optional()),
+  can: poolAbilitiesSchema.optional(),
   /** Why the host cannot use the pool. Absent while it works. */
-  failure: since(6, 'omit', poolFailureSchema.optional()),
+  failure: poolFailureSchema.optional(),
   /** Set while it has volumes, and less free space than its reserve. */
-  isFull: since(6, 'omit', z.literal(true).optional()),
+  isFull: z.literal(true).optional(),
   /**
    * Its size and free space, while it is short of space. Updated only in coarse steps, because each change is an entry
    * in the log.
    */
-  low: since(8, 'omit', poolSpaceSchema.optional()),
+  low: poolSpaceSchema.optional(),
   /** Absent while the pool is healthy, and also while it has a `failure`. */
-  health: since(8, 'omit', poolHealthSchema.optional()),
+  health: poolHealthSchema.optional(),
   /** Set if it is in memory, and its settings do not allow that. It then takes only the volumes of disposable VMs. */
   isVolatile: since(9, 'omit', z.literal(true).optional()),
 });

@@ -1,6 +1,5 @@
 /** How the data of a volume is protected: by replicas on other hosts, by snapshots on a schedule, and by backups. */
 import { z } from 'zod';
-import { since } from '../since.ts';
 import { retentionSchema } from '../snapshot/retention.ts';
 
 /** Shortest time between two replicas or scheduled snapshots, in seconds. */
@@ -61,7 +60,7 @@ export const protectionChangesSchema = z.strictObject({
   replicas: protectionSchema.shape.replicas.nullable(),
   snapshotSeconds: protectionSchema.shape.snapshotSeconds.nullable(),
   retention: protectionSchema.shape.retention.nullable(),
-  backup: since(8, 'refuse', protectionSchema.shape.backup.nullable()),
+  backup: protectionSchema.shape.backup.nullable(),
 });
 /** Changes of these settings. */
 export type ProtectionChanges = z.infer<typeof protectionChangesSchema>;

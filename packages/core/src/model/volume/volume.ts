@@ -9,7 +9,6 @@ import { z } from 'zod';
 import { volumeMirrorSchema } from '../mirror/mirror.ts';
 import { moveFailureSchema } from '../move/move.ts';
 import { nameSchema } from '../names.ts';
-import { since } from '../since.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
 import { type Declaration, declarationSchema } from './data-place.ts';
 import { protectionSchema } from './protection.ts';
@@ -23,7 +22,7 @@ export const diskFileSystemSchema = z.enum(['ext4', 'xfs', 'btrfs', 'ext2', 'ext
  * File systems that a volume may have. `share` is an ext4 that the host mounts and shares. A volume never changes its
  * file system, and no spec can ask for `share`. So a guest never writes blocks that the host's kernel then reads.
  */
-export const fileSystemSchema = since(8, 'refuse', z.enum([...diskFileSystemSchema.options, 'share']), ['share']);
+export const fileSystemSchema = z.enum([...diskFileSystemSchema.options, 'share']);
 export type FileSystem = z.infer<typeof fileSystemSchema>;
 
 /** Size of a volume in MiB. */

@@ -1,6 +1,5 @@
 /** Warnings: conditions that need a person. They are derived from the state, and end when their cause does. */
 import { z } from 'zod';
-import { since } from '../since.ts';
 
 /** The severity of each code. Codes are part of the interface. */
 export const WARNING_CODES = {
@@ -127,7 +126,7 @@ export const warningSchema = z.strictObject({
   code: z.string().max(32),
   severity: z.enum(['warning', 'error']),
   /** The kind of object that it is about. `follow` needs command format 7, and `key` format 8. */
-  kind: since(8, 'refuse', since(7, 'refuse', kindSchema, ['follow']), ['key']),
+  kind: kindSchema,
   name: z.string().max(128),
   message: z.string(),
   /** When it began, in ms since 1970, if the cluster records that. */

@@ -10,7 +10,6 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { comparisonProblems } from '@n3x/core/machine/warning/comparisons';
 import { lostWrites } from '@n3x/core/machine/warning/losses';
 import type { Cluster } from '@n3x/core/model/cluster/cluster';
-import { COMPARED_SINCE } from '@n3x/core/model/cluster/divergence';
 import { replicaWaitSeconds } from '@n3x/core/model/cluster/replica-wait';
 import type { Host } from '@n3x/core/model/host/host';
 import { TROUBLE_TEXT } from '@n3x/core/model/host/host-trouble-text';
@@ -135,7 +134,7 @@ const quorum = memberCheck((member) => {
 });
 
 /** Checks that no host's copy of the state has diverged from the others. */
-const sameState = memberCheck(({ state, cluster }) => {
+const sameState = memberCheck(({ state }) => {
   const differing = [...state.hosts()].filter(({ divergence }) => divergence !== undefined);
   // Servers must get their fresh state before agents.
   const first = differing.find(isServer) ?? differing[0];
@@ -144,8 +143,7 @@ const sameState = memberCheck(({ state, cluster }) => {
     const others = differing.filter((host) => host !== first).map(({ name }) => name);
     return [bad(others.length === 0 ? problem : `${problem}; the state also differs on ${some(others)}`, remedy)];
   }
-  const areStatesCompared = state.hostCount > 1 && cluster.commandFormat >= COMPARED_SINCE;
-  return areStatesCompared ? [ok('no host is known to have a state that differs from the others')] : [];
+  return state.hostCount > 1 ? [ok('no host is known to have a state that differs from the others')] : [];
 });
 
 const frozen = memberCheck(({ isFrozen }, { vms }) => {
