@@ -51,9 +51,28 @@ export default {
     layer('base', [], 'base is the bottom.'),
     layer('raft', ['base'], 'raft knows nothing of what its entries mean.'),
     layer('model', ['base'], 'model describes objects and nothing else.'),
+    layer('migrations', ['base', 'model'], 'A migration changes records, and uses no rule.'),
+    rule(
+      'one-place-migrates',
+      'Only the raise of the command format knows the history of records.',
+      code('^packages/', `${CORE}(migrations/|machine/cluster/command-format\\.ts$)`),
+      { path: `${CORE}migrations/` },
+    ),
+    rule(
+      'frozen-on-demand',
+      'The frozen rules are large, so one file loads them, when it needs them.',
+      code('^packages/'),
+      { path: '/migrations/frozen/', dependencyTypesNot: ['dynamic-import'] },
+    ),
+    rule(
+      'agent-migrations',
+      'Only the start of n3xd and a recovery know the history of files.',
+      code('^packages/agent/', '^packages/agent/src/(migrations|recovery|daemon)/'),
+      { path: '^packages/agent/src/migrations/' },
+    ),
     layer(
       'machine',
-      ['base', 'model', 'raft/types.ts'],
+      ['base', 'model', 'migrations', 'raft/types.ts'],
       'The state machine knows objects, and of Raft its words only.',
     ),
     layer('scheduler', ['base', 'model', 'machine'], 'The scheduler turns state into plans.'),
@@ -189,7 +208,7 @@ export default {
     }),
   ],
   options: {
-    doNotFollow: { path: 'node_modules' },
+    doNotFollow: { path: 'node_modules|/migrations/frozen/' },
     exclude: { path: '\\.d\\.ts$|/dist/' },
     tsPreCompilationDeps: true,
     skipAnalysisNotInRules: true,

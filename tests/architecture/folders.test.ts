@@ -12,6 +12,7 @@ const LEVELS = {
     ['config', 'nix', 'secrets'],
     ['http', 'transport', 'drivers'],
     ['store', 'access', 'backups', 'views'],
+    ['migrations'],
     ['audit', 'recovery', 'observe', 'netboot', 'installer', 'single-files', 'follow'],
     ['api'],
     ['daemon'],

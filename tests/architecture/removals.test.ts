@@ -20,9 +20,11 @@ const IN_DAEMON: Removals = {
     'drivers/storage/images/intake/convert.ts': 1,
     'drivers/vm/switch/new-paths.ts': 1,
     'follow/git-branch.ts': 1,
+    'migrations/host-files.ts': 1,
     'nix/nix-build.ts': 1,
     'single-files/appliance.ts': 1,
     'single-files/readers.ts': 1,
+    'store/level-store.ts': 1,
   },
   "n3xd's records in its data directory or in memory": {
     'drivers/fence/fence-directory.ts': 3,

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import t, { type Test } from 'tap';
 import { Cluster, type Host, n3xd, until } from '../e2e/cluster.ts';
+import { opens, upgrades } from './stored-hosts.ts';
 
 const FIXTURES = join(import.meta.dirname, '66b8f75');
 const CLUSTER = ['--cluster-id', 'b9e33164bc71d4f00793ed6e88637249'];
@@ -35,13 +36,8 @@ async function hasAll(t: Test, asked: Host): Promise<void> {
 
 t.test('a data directory of the released build goes on', async (t) => {
   await promisify(execFile)('tar', ['-xzf', join(FIXTURES, 'host.tgz'), '-C', host.directory]);
-  await host.start();
-  await until('it leads', 30_000, async () => (await host.ctl(['vm', 'list'])).code === 0);
-  await hasAll(t, host);
-  await until('commands of the new format are in force', 30_000, async () => {
-    const items = await host.items<{ reason: string }>(['events']);
-    return items.some(({ reason }) => reason === 'CommandFormatRaised');
-  });
+  await upgrades(t, host);
+  await opens(t, host, {});
   await hasAll(t, host);
 
   const started = await host.ctl(['vm', 'start', 'db', '--wait', '--timeout', '150s'], { timeoutMs: BOOT_MS });

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { Test } from 'tap';
 import { Cluster, type Host, n3xd, until } from '../e2e/cluster.ts';
+import { hashesOf, isRefused } from './old-directory.ts';
 
 /** Two hosts that have not started: `old` has the data directory, and `restore` gives `bare` the backup. */
 export async function storedHosts(t: Test, build: string, clusterId: string) {
@@ -16,6 +17,14 @@ export async function storedHosts(t: Test, build: string, clusterId: string) {
   const restore = (...flags: string[]) =>
     n3xd(['restore', file('backup.n3x'), '--config', bare.config, '--yes', '--cluster-id', clusterId, ...flags]);
   return { old, bare, restore };
+}
+
+/** Takes a single host whose data directory n3xd refuses through the documented step. */
+export async function upgrades(t: Test, host: Host): Promise<void> {
+  await isRefused(t, host);
+  const before = await hashesOf(host.stateDirectory);
+  t.match(await n3xd(['recover', '--config', host.config]), { code: 0, stdout: /is upgraded, with its whole log/ });
+  t.same(await hashesOf(host.stateDirectory), before, 'VMs and volumes are as they were');
 }
 
 /** Starts a host. Once the newest format is in force, each command line must list these names. */

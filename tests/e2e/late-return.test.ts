@@ -12,7 +12,7 @@ t.teardown(() => cluster.destroy());
 const n1 = cluster.host(0);
 const n2 = cluster.host(1);
 const late = cluster.host(2);
-const released = await ReleasedBuild.unpack('b6bebde5', cluster.directory);
+const released = await ReleasedBuild.unpack('5c191af5', cluster.directory);
 for (const host of cluster.hosts) {
   host.program = released.n3xd;
   await host.configure('[raft]\nsnapshot_entries = 100\nkeep_entries = 10');

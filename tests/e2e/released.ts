@@ -12,6 +12,9 @@ const ROOT = join(import.meta.dirname, '../..');
 /** A released build whose programs are kept. */
 export type Release = '66b8f75' | 'b6bebde5' | 'e5356626' | 'bbaf659e' | '5c191af5';
 
+/** The release whose clusters upgrade host by host. The data directories of older ones need `n3xd recover`. */
+export const PREVIOUS_RELEASE = '5c191af5';
+
 /** The programs of a released build. */
 export class ReleasedBuild {
   /** Path of its n3xd, for {@link Host.program}. */

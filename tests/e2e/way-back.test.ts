@@ -1,15 +1,15 @@
 /** The way from this build back to the last release, as docs/guides/upgrades.md describes it. */
-import { createHash } from 'node:crypto';
-import { mkdir, readdir, readFile, rmdir } from 'node:fs/promises';
+import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
+import { hashesOf } from '../compatibility/old-directory.ts';
 import { Cluster, N3XD, n3xd, outputOf, run, until } from './cluster.ts';
 import { ReleasedBuild } from './released.ts';
 
 const cluster = await Cluster.create(1);
 t.teardown(() => cluster.destroy());
 const host = cluster.host(0);
-const released = await ReleasedBuild.unpack('b6bebde5', cluster.directory);
+const released = await ReleasedBuild.unpack('5c191af5', cluster.directory);
 const backup = join(cluster.directory, 'before-upgrade.n3x');
 
 const format = async () => (await readFile(join(host.dataDirectory, 'FORMAT'), 'utf8')).split(' ')[0];
@@ -18,7 +18,6 @@ const names = () =>
     (await host.items<{ name: string }>(['vm', 'list'])).map((vm) => vm.name),
   );
 
-/** All at once, so that entries share a write. */
 async function create(prefix: string): Promise<string[]> {
   const wanted = Array.from({ length: 8 }, (_, number) => `${prefix}${number}`);
   await Promise.all(wanted.map((name) => host.json(['vm', 'create', name, '--no-start'])));
@@ -31,26 +30,13 @@ async function restart(program: string): Promise<void> {
   await host.start();
 }
 
-/** A hash of each file in the data directory. */
-async function contents(): Promise<Record<string, string>> {
-  const hashes: Record<string, string> = {};
-  for (const entry of await readdir(host.dataDirectory, { recursive: true, withFileTypes: true })) {
-    const path = join(entry.parentPath, entry.name);
-    if (entry.isFile())
-      hashes[path] = createHash('sha256')
-        .update(await readFile(path))
-        .digest('hex');
-  }
-  return hashes;
-}
-
 host.program = released.n3xd;
 await cluster.form();
 const old = await create('a');
 await outputOf('backup', released.ctl(host, ['cluster', 'backup', backup]));
 const all = [...old];
 
-await t.test('a host that cannot mark its directory says so, and works in the old format', async (t) => {
+await t.test('a host that cannot mark its directory says so, and works on', async (t) => {
   const obstacle = join(host.dataDirectory, '.FORMAT.tmp');
   await mkdir(obstacle);
   await restart(N3XD);
@@ -61,7 +47,7 @@ await t.test('a host that cannot mark its directory says so, and works in the ol
   );
   t.match(warning, /EISDIR.*restart n3xd/);
   all.push(...(await create('b')));
-  t.equal(await format(), '1');
+  t.equal(await format(), '4');
 
   await rmdir(obstacle);
   await restart(N3XD);
@@ -70,16 +56,13 @@ await t.test('a host that cannot mark its directory says so, and works in the ol
   t.same(await names(), all);
 });
 
-await t.test('each released n3xd refuses the new format, and changes nothing', async (t) => {
+await t.test('the released n3xd refuses the new format, and changes nothing', async (t) => {
   await host.kill('SIGKILL');
-  const before = await contents();
-  for (const release of ['b6bebde5', 'e5356626', 'bbaf659e', '5c191af5'] as const) {
-    const build = await ReleasedBuild.unpack(release, join(cluster.directory, release));
-    const refused = await run(process.execPath, [build.n3xd, '--config', host.config]);
-    t.not(refused.code, 0);
-    t.match(refused.stderr, /in format 5, .* or newer on this host/);
-    t.same(await contents(), before);
-  }
+  const before = await hashesOf(host.dataDirectory);
+  const refused = await run(process.execPath, [released.n3xd, '--config', host.config]);
+  t.not(refused.code, 0);
+  t.match(refused.stderr, /in format 5, .* or newer on this host/);
+  t.same(await hashesOf(host.dataDirectory), before);
   await host.start();
   t.same(await names(), all, 'this build still has the VMs of all three starts');
 });
@@ -93,5 +76,4 @@ await t.test('after `recover forget`, the released n3xd restores its backup', as
   await restart(released.n3xd);
   t.same(await names(), old);
   await create('d');
-  t.equal(await format(), '1');
 });

@@ -51,7 +51,6 @@ const store = await openStore(join(directory, `bare${id}`), {
   },
 });
 await store.load();
-store.allowRuns();
 const { node } = await loopbackNode();
 let peers = 0;
 const transport = new Libp2pTransport({

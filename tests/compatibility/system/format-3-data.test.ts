@@ -1,6 +1,6 @@
 /** A data directory and a backup in command format 3 open completely. n3xd of 8098dbe wrote both. */
 import t from 'tap';
-import { opens, storedHosts } from '../stored-hosts.ts';
+import { opens, storedHosts, upgrades } from '../stored-hosts.ts';
 
 const LISTS = {
   'vm list': ['db', 'pool-0', 'pool-1'],
@@ -14,6 +14,7 @@ const LISTS = {
 const { old, bare, restore } = await storedHosts(t, '8098dbe', '40ae3fd2cd9523f8c4c8cb3dcc7e2bf0');
 
 t.test('a data directory goes on', async (t) => {
+  await upgrades(t, old);
   await opens(t, old, LISTS);
   const events = await old.items<{ about: { name: string } }>(['events']);
   const created = events.find(({ about }) => about.name === 'shop');

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { type Host, until } from '../../e2e/cluster.ts';
-import { opens, storedHosts } from '../stored-hosts.ts';
+import { opens, storedHosts, upgrades } from '../stored-hosts.ts';
 
 const LISTS = {
   'vm list': ['db', 'pool-0', 'pool-1'],
@@ -28,6 +28,7 @@ async function goesOn(t: Test, host: Host): Promise<void> {
 }
 
 t.test('a data directory goes on', async (t) => {
+  await upgrades(t, old);
   await goesOn(t, old);
   t.match(await old.call(['audit', 'verify']), { code: 0 });
 });

@@ -1,7 +1,7 @@
 /** A data directory and a backup in command format 5 open completely. n3xd of b6bebde5 wrote both. */
 import t, { type Test } from 'tap';
 import type { Host } from '../../e2e/cluster.ts';
-import { opens, storedHosts } from '../stored-hosts.ts';
+import { opens, storedHosts, upgrades } from '../stored-hosts.ts';
 
 const LISTS = {
   'vm list': ['db'],
@@ -20,6 +20,7 @@ async function goesOn(t: Test, host: Host): Promise<void> {
 }
 
 t.test('a data directory goes on', async (t) => {
+  await upgrades(t, old);
   await goesOn(t, old);
   t.match(await old.call(['volume', 'snapshot', 'restore', 'db-data', 'before', '--as', 'copy', '--wait']), {
     code: 0,

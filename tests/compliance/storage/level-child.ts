@@ -7,7 +7,7 @@ import { writeStream } from './stream.ts';
 const WINDOW = 8;
 
 const directory = process.argv[2];
-if (directory === undefined) throw new Error('usage: level-child DIRECTORY [join]');
+if (directory === undefined) throw new Error('usage: level-child DIRECTORY');
 
 const writes = writeStream();
 let outstanding = 0;
@@ -22,7 +22,6 @@ const store = await openStore(directory, {
   },
 });
 await store.load();
-if (process.argv[3] === 'join') store.allowRuns();
 fill();
 
 function fill(): void {

@@ -10,14 +10,12 @@ import { type OpenedStore, type StorePlace, storageSuite } from './suite.ts';
 
 const CHILD = join(import.meta.dirname, 'level-child.ts');
 
-/** The store joins values from the opening with this number on. */
-async function levelPlace(joinsFrom: number): Promise<StorePlace> {
-  let openings = 0;
+async function levelPlace(): Promise<StorePlace> {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-store-'));
   return {
-    open: () => openLevel(directory, ++openings >= joinsFrom),
+    open: () => openLevel(directory),
     crashInStream: async (count) => {
-      const child = spawn(process.execPath, [CHILD, directory, joinsFrom === 1 ? 'join' : ''], {
+      const child = spawn(process.execPath, [CHILD, directory], {
         stdio: ['ignore', 'pipe', 'inherit'],
       });
       const exited = once(child, 'exit');
@@ -37,7 +35,7 @@ async function levelPlace(joinsFrom: number): Promise<StorePlace> {
   };
 }
 
-async function openLevel(directory: string, joins: boolean): Promise<OpenedStore> {
+async function openLevel(directory: string): Promise<OpenedStore> {
   const completions: OpenedStore['completions'][number][] = [];
   let outstanding = 0;
   let settled: (() => void) | undefined;
@@ -48,7 +46,6 @@ async function openLevel(directory: string, joins: boolean): Promise<OpenedStore
       if (outstanding === 0) settled?.();
     },
   });
-  if (joins) store.allowRuns();
   return {
     state: await store.load(),
     completions,
@@ -67,15 +64,9 @@ async function openLevel(directory: string, joins: boolean): Promise<OpenedStore
   };
 }
 
-for (const [layout, joinsFrom] of [
-  ['single values', Number.POSITIVE_INFINITY],
-  ['runs', 1],
-  ['single values, then runs', 2],
-] as const) {
-  storageSuite({
-    test: (name, body) => t.test(`${layout}: ${name}`, body),
-    factory: () => levelPlace(joinsFrom),
-    supports: { keepsCompleted: true },
-    runs: { model: 40, crashes: joinsFrom === 2 ? 2 : 8 },
-  });
-}
+storageSuite({
+  test: (name, body) => t.test(name, body),
+  factory: levelPlace,
+  supports: { keepsCompleted: true },
+  runs: { model: 40, crashes: 8 },
+});

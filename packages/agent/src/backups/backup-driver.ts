@@ -132,13 +132,12 @@ export class BackupDriver implements BackupPort {
 
   /** Call this before the loop starts. */
   start(): void {
-    const { loop, store } = this.#options;
+    const { loop } = this.#options;
     this.#unsubscribe = loop().subscribe({
       changed: (changes) => this.#sweepJobs(changes.some((change) => this.#isFailedRestore(change))),
       reset: () => this.#sweepJobs(true),
     });
-    for (const directory of [this.directory, MEMORY_DIRECTORY, ...store.pools.map(({ path }) => path)]) {
-      // Older versions of n3x kept their staging folders in the pools, at first one folder for all targets.
+    for (const directory of [this.directory, MEMORY_DIRECTORY]) {
       this.#sweeps.set(directory, this.#removeByPrefix(directory, this.#stagePrefix));
     }
     this.#sweeps.set(cacheOf(this.#host), this.#removeByPrefix(cacheOf(this.#host), CHECK_CACHE));
@@ -225,7 +224,7 @@ export class BackupDriver implements BackupPort {
   /** Removes the entries of `directory` that begin with `prefix`. Failures are only logged. */
   async #removeByPrefix(directory: string, prefix: string): Promise<void> {
     try {
-      const names = (await readdir(directory)).filter((name) => `${name}-`.startsWith(prefix));
+      const names = (await readdir(directory)).filter((name) => name.startsWith(prefix));
       for (const name of names) await rm(join(directory, name), { recursive: true, force: true });
     } catch (error) {
       if (isMissing(error)) return;

@@ -31,9 +31,11 @@ import { DiskHealth } from '../drivers/smart/disk-health.ts';
 import type { VolumeDriver } from '../drivers/storage/volume-driver.ts';
 import type { SystemDriver } from '../drivers/system/system-driver.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
+import { openMigrated } from '../migrations/data-directory.ts';
+import { migrateHostFiles } from '../migrations/host-files.ts';
 import { SpaceMeter } from '../observe/metrics/space-meter.ts';
 import { Tracing } from '../observe/traces/tracing.ts';
-import { type DataDirectory, openDataDirectory } from '../store/data-directory.ts';
+import type { DataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
 import { installedName } from '../store/installed.ts';
 import { addressFinder, clusterExits } from '../transport/host-links.ts';
@@ -136,7 +138,7 @@ export class Daemon {
    */
   static async start(configured: LoadedConfig, journal: Journal): Promise<Daemon> {
     let daemon: Daemon | null = null;
-    const data = await openDataDirectory(configured.config.dataDir, {
+    const data = await openMigrated(configured.config.dataDir, {
       n3xVersion: N3X_VERSION,
       onStored: (stored) => daemon?.member?.stored(stored),
     });
@@ -162,6 +164,8 @@ export class Daemon {
       await daemon.remote.refresh();
       if (storedMembership !== undefined) await daemon.#startMember(storedMembership, data.stored);
       await daemon.metrics.outlets.configure(config.metrics);
+      const pools = config.pools.map(({ path }) => path);
+      void migrateHostFiles({ layout: driver.layout, pools, member: () => daemon?.member?.view }, journal);
       driver.start();
       volumes.start();
       drivers.snapshots.start();

@@ -1,4 +1,4 @@
-/** Changes the layout of the data directory once no older n3xd can run in this cluster. */
+/** Marks the data directory once no older n3xd can run in this cluster. */
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { DataDirectory } from '../store/data-directory.ts';
@@ -19,7 +19,7 @@ export function trackCommandFormat(
     if (format === undefined || format === lastFormat) return;
     lastFormat = format;
     data.raiseFormat(format).catch((error: unknown) => {
-      const message = `${describeError(error)}. The only effect is slower writes: fix the cause, and restart n3xd`;
+      const message = `${describeError(error)}. An older n3xd may take the directory for damaged: fix the cause, and restart n3xd`;
       journal.log('warn', 'storage.formatKept', { message });
     });
   };

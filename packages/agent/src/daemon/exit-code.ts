@@ -11,7 +11,11 @@ export function exitCode(error: unknown): number {
   return isWrongUse ? EXIT_CONFIG : 1;
 }
 
-/** The exit code when n3xd cannot start. Something that another process still uses may be free at the next attempt. */
+/**
+ * The exit code when n3xd cannot start. Something that another process still uses may be free at the next attempt, but
+ * the data of another version stays what it is.
+ */
 export function startExitCode(error: unknown): number {
-  return error instanceof N3xError && error.details?.mayPass === true ? 1 : exitCode(error);
+  if (!(error instanceof N3xError) || error.details?.mayPass === true) return 1;
+  return error.code === ERROR_CODES.version ? EXIT_CONFIG : exitCode(error);
 }

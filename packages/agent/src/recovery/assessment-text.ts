@@ -125,13 +125,14 @@ function discardedText(discarded: readonly Discarded[]): string {
     .join('');
 }
 
-function lossText(assessment: Assessment): string {
+function lossText(assessment: Assessment, isUpgrade: boolean): string {
   const { mayBeLost, missingVoters, voters, best } = assessment;
   const nameOf = (id: number): string => best.hosts.find((host) => host.id === id)?.name ?? `host ${id}`;
   const names = list(missingVoters.map(nameOf));
   if (!mayBeLost) {
+    const hint = isUpgrade ? '' : ' (You may not need recovery: start n3xd on all of them first.)';
     return missingVoters.length === 0
-      ? 'LOST   Nothing: there is a report from every voter. (You may not need recovery: start n3xd on all of them first.)\n'
+      ? `LOST   Nothing: there is a report from every voter.${hint}\n`
       : `LOST   Nothing that was acknowledged: the missing voters (${names}) are ${missingVoters.length} of ${voters.length}, too few to commit anything alone.\n`;
   }
   return (
@@ -141,11 +142,16 @@ function lossText(assessment: Assessment): string {
 }
 
 /** The comparison of survivors. `ownHostId` is the id of the host that prints it, if that is one of them. */
-export function assessmentText(assessment: Assessment, ownHostId: number | undefined, nowMs: number): string {
+export function assessmentText(
+  assessment: Assessment,
+  ownHostId: number | undefined,
+  nowMs: number,
+  isUpgrade = false,
+): string {
   const warnings = assessment.warnings.map((warning) => `WARNING  ${warning}\n`).join('');
   return (
     `Cluster ${assessment.clusterName} (${assessment.clusterId})\n\n${rankingTable(assessment, ownHostId, nowMs)}\n` +
-    `${whyText(assessment)}\n${keptText(assessment)}${discardedText(assessment.discarded)}${lossText(assessment)}${warnings}`
+    `${whyText(assessment)}\n${keptText(assessment)}${discardedText(assessment.discarded)}${lossText(assessment, isUpgrade)}${warnings}`
   );
 }
 
@@ -166,8 +172,8 @@ export function intentText(assessment: Assessment, dataDirectory: string): strin
   );
 }
 
-/** The steps that follow a recovery. */
-export function nextStepsText(assessment: Assessment, clusterId: string): string {
+/** The steps that follow a recovery. After an upgrade, the other hosts have old directories too. */
+export function nextStepsText(assessment: Assessment, clusterId: string, isUpgrade: boolean): string {
   const { best, ranking, missing } = assessment;
   const survivors = ranking.slice(1).map((report) => report.host.name);
   const steps = [
@@ -175,7 +181,7 @@ export function nextStepsText(assessment: Assessment, clusterId: string): string
     ...(survivors.length === 0
       ? []
       : [
-          `On each of ${list(survivors)}: systemctl start n3xd, then n3xctl cluster join TOKEN, with a new token for each host`,
+          `On each of ${list(survivors)}: ${isUpgrade ? 'n3xd recover, ' : ''}systemctl start n3xd, then n3xctl cluster join TOKEN, with a new token for each host`,
         ]),
     `To create a token: n3xctl token create, on ${best.host.name}`,
     ...(missing.length === 0

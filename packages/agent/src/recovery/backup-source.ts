@@ -2,6 +2,9 @@
 import { createReadStream } from 'node:fs';
 import { type BackupHeader, BackupReader } from '@n3x/core/api/backup-file';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { COMMAND_FORMATS } from '@n3x/core/machine/command';
+import { ClusterState } from '@n3x/core/machine/state/state';
+import { liftToFloor } from '@n3x/core/recovery/lift';
 
 /** A complete, verified backup. */
 export interface LoadedBackup {
@@ -28,4 +31,19 @@ export async function readBackup(
     throw new N3xError(ERROR_CODES.invalid, `cannot read ${path}`, { details: { path }, cause });
   }
   return { header: reader.end(), records };
+}
+
+/** The state in a backup of any release, ready for today's rules. Throws `N3X_VERSION` if `source` is from a newer build. */
+export function stateOf({ header, records }: LoadedBackup, source: string): ClusterState {
+  const { commandFormat, n3xVersion } = header;
+  const [, newest] = COMMAND_FORMATS;
+  if (commandFormat > newest) {
+    throw new N3xError(
+      ERROR_CODES.version,
+      `${source} comes from a cluster with command format ${commandFormat}, and this n3xd reads formats up to ${newest}: use n3x ${n3xVersion}`,
+    );
+  }
+  const state = ClusterState.fromRecords(header.index, records);
+  liftToFloor(state, Date.now());
+  return state;
 }

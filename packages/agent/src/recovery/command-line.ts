@@ -1,6 +1,6 @@
 /** The verbs of n3xd that work on a stopped host, and their flags. Their code is loaded only when one of them runs. */
 import type { Command } from 'commander';
-import type { DataDirFlags } from './commands.ts';
+import type { DataDirFlags, RecoverFlags } from './commands.ts';
 import type { ConsentFlags } from './consent.ts';
 
 const STEPS = `
@@ -8,7 +8,9 @@ When the quorum is permanently lost (docs/guides/recovery.md):
   1. stop n3xd on every survivor; VMs keep running
   2. on each: n3xd recover inspect --output HOST.json, and copy the files to one place
   3. n3xd recover plan *.json names the most up-to-date survivor
-  4. there: n3xd recover OTHER.json ...`;
+  4. there: n3xd recover OTHER.json ...
+
+When n3xd refuses its data directory as old (docs/guides/upgrades.md): run n3xd recover, and follow what it says.`;
 
 function withDataDirOption(command: Command): Command {
   return command.option('--data-dir <directory>', 'data directory, instead of the configured one');
@@ -26,12 +28,15 @@ function withConsentOptions(command: Command): Command {
 export function addOfflineVerbs(program: Command, handleResult: (work: Promise<void>) => Promise<void>): void {
   const load = () => import('./commands.ts');
   const recover = withConsentOptions(withDataDirOption(program.command('recover')))
-    .description('rebuild the cluster from this host after a permanent quorum loss; n3xd must be stopped')
+    .description(
+      'rebuild the cluster from this host after a permanent quorum loss, or upgrade an old data directory; n3xd must be stopped',
+    )
     .argument('[report...]', 'reports of the other survivors, written by "n3xd recover inspect --output"')
     .option('--although-alive', 'continue even if hosts without a report still answer')
+    .option('--although-missing', 'upgrade even if hosts without a report may have newer data')
     .addHelpText('after', STEPS)
     .action((reports: string[], _: unknown, self: Command) => {
-      const flags = self.optsWithGlobals<DataDirFlags & ConsentFlags & { althoughAlive?: true }>();
+      const flags = self.optsWithGlobals<RecoverFlags>();
       return handleResult(load().then(({ runRecover }) => runRecover(reports, flags, process)));
     });
   withDataDirOption(recover.command('inspect'))

@@ -3,7 +3,7 @@ import { loadConfig } from '../config/load.ts';
 import { assessmentText, inspectionText } from './assessment-text.ts';
 import type { ConsentFlags, Console } from './consent.ts';
 import { forget } from './forget.ts';
-import { compareReports, recover } from './recover.ts';
+import { compareReports, type RecoverOptions, recover } from './recover.ts';
 import { reportText, writeReport } from './report-file.ts';
 import { restore } from './restore.ts';
 import { openStoppedMember } from './stopped-host.ts';
@@ -14,6 +14,9 @@ export interface DataDirFlags {
   readonly config: string;
   readonly dataDir?: string;
 }
+
+/** The flags of `n3xd recover`. */
+export type RecoverFlags = DataDirFlags & Omit<RecoverOptions, 'dataDir' | 'reports'>;
 
 async function dataDirOf({ config, dataDir }: DataDirFlags): Promise<string> {
   return dataDir ?? (await loadConfig(config)).config.dataDir;
@@ -48,11 +51,7 @@ export async function runPlan(
 }
 
 /** `n3xd recover [REPORT...]`. */
-export async function runRecover(
-  reports: readonly string[],
-  flags: DataDirFlags & ConsentFlags & { readonly althoughAlive?: true },
-  console: Console,
-): Promise<void> {
+export async function runRecover(reports: readonly string[], flags: RecoverFlags, console: Console): Promise<void> {
   await recover({ ...flags, dataDir: await dataDirOf(flags), reports }, console);
 }
 

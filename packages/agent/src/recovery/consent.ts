@@ -24,6 +24,12 @@ export interface Subject {
   readonly clusterId: string;
 }
 
+/** Throws `N3X_INVALID` if the user expects another cluster. */
+export function requireCluster({ clusterId: expected }: ConsentFlags, clusterId: string): void {
+  if (expected === undefined || (expected.length >= 8 && clusterId.startsWith(expected))) return;
+  throw new N3xError(ERROR_CODES.invalid, `nothing was changed: this is cluster ${clusterId}, not ${expected}`);
+}
+
 /**
  * Resolves when the user agrees, either by typing the name of the subject at a terminal or in advance with `--yes` and
  * `--cluster-id`. Throws `N3X_REFUSED` when the user does not agree, and `N3X_INVALID` without a terminal or when the
@@ -34,12 +40,7 @@ export async function requireConsent(
   agreed: ConsentFlags,
   { kind, name, clusterId }: Subject,
 ): Promise<void> {
-  if (agreed.clusterId !== undefined && !(agreed.clusterId.length >= 8 && clusterId.startsWith(agreed.clusterId))) {
-    throw new N3xError(
-      ERROR_CODES.invalid,
-      `nothing was changed: this is cluster ${clusterId}, not ${agreed.clusterId}`,
-    );
-  }
+  requireCluster(agreed, clusterId);
   if (agreed.yes === true && agreed.clusterId !== undefined) return;
   if (agreed.yes === true || console.stdin.isTTY !== true) {
     throw new N3xError(

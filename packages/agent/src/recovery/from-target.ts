@@ -26,8 +26,8 @@ import type { ResticHost } from '../backups/restic-host.ts';
 import { keepStandIns } from '../backups/stand-ins.ts';
 import { readFile } from '../base/disk.ts';
 import { type OpeningKey, unseal, unwrap } from '../secrets/cipher.ts';
-import { type LoadedBackup, readBackup } from './backup-source.ts';
-import { checkFormat, type RestoreOptions, restoreWarnings, vmsWithoutData } from './restore.ts';
+import { type LoadedBackup, readBackup, stateOf } from './backup-source.ts';
+import { type RestoreOptions, restoreWarnings, vmsWithoutData } from './restore.ts';
 import { rescueSecrets } from './secrets.ts';
 import { stillAlive } from './still-alive.ts';
 import { backupNotes, filesNotes, scheduleNotes, standInNotes, successorNotes } from './target-notes.ts';
@@ -170,9 +170,9 @@ export async function planRestore(
   // The other saved states of this cluster, also from under its earlier ids, are the alternatives to offer.
   const lineage = [saved, ...saved.formerly].map(({ clusterId }) => clusterId);
   const others = (listing.states ?? []).filter((one) => lineage.includes(one.clusterId) && one !== saved);
-  const { header, records } = await readSavedState(restic, saved, others);
-  checkFormat(`state ${shortId(saved.id)}`, header.commandFormat, header.n3xVersion);
-  const state = ClusterState.fromRecords(header.index, records);
+  const backup = await readSavedState(restic, saved, others);
+  const { header } = backup;
+  const state = stateOf(backup, `state ${shortId(saved.id)}`);
   await refuseIfAlive(restoringHost, state);
   const keys = await openingKeys(restic, await readFile(settings.keyFile), state, listing.states ?? []);
   const key = keys.find((one) => isReaderIn(state, one)) ?? keys[0];

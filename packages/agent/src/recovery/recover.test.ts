@@ -150,18 +150,18 @@ t.test('forgetting works on a database that cannot be read, and keeps it', async
     if (/\.(log|ldb)$/.test(name)) await writeFile(join(dataDir, 'db', name), 'damaged beyond all reading');
   }
   await t.rejects(openStoppedMember(dataDir, 0), { code: 'N3X_CORRUPT' });
-  await writeFile(join(dataDir, 'FORMAT'), '2 n3x 0.1.0\n');
+  await writeFile(join(dataDir, 'FORMAT'), '5 n3x 0.1.0\n');
   await t.rejects(forget({ dataDir }, testConsole('n2\n')), { code: 'N3X_REFUSED' });
   t.equal(await forget({ dataDir }, testConsole('n1\n')), join(dataDir, 'db'));
-  t.match(await readFile(join(dataDir, 'FORMAT'), 'utf8'), /^1 /, 'an older n3xd can restore a backup here');
+  t.match(await readFile(join(dataDir, 'FORMAT'), 'utf8'), /^4 /, 'the previous release can restore a backup here');
   const { identity, stored } = await inspect(dataDir);
   t.equal(identity.cluster, undefined);
   t.equal(identity.peerId, before?.peerId, 'the key is the same, so it is the same host');
   t.equal(stored.records.size, 0);
   t.ok((await readdir(join(dataDir, 'db'))).length > 0);
-  await writeFile(join(dataDir, 'FORMAT'), '2 n3x 0.1.0\n');
+  await writeFile(join(dataDir, 'FORMAT'), '5 n3x 0.1.0\n');
   await t.rejects(forget({ dataDir, ...AGREED }, testConsole()), { code: 'N3X_NOT_INITIALISED' });
-  t.match(await readFile(join(dataDir, 'FORMAT'), 'utf8'), /^1 /, 'a second attempt completes an interrupted one');
+  t.match(await readFile(join(dataDir, 'FORMAT'), 'utf8'), /^4 /, 'a second attempt completes an interrupted one');
 });
 
 t.test('forgetting is refused if n3xd was started during the question', async (t) => {

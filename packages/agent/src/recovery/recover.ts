@@ -1,15 +1,16 @@
 /**
  * `n3xd recover`: after a permanent loss of the quorum, turns the log of one surviving host into a new cluster, step by
- * step, while n3xd is stopped.
+ * step, while n3xd is stopped. It also upgrades an old data directory.
  */
 import { randomBytes } from 'node:crypto';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { type Assessment, assess, isMoreAdvanced } from '@n3x/core/recovery/compare';
 import { renew } from '@n3x/core/recovery/renew';
-import { replayLog } from '@n3x/core/recovery/replay';
 import type { RecoveryReport } from '@n3x/core/recovery/report';
+import { isOld } from '../migrations/data-directory.ts';
 import { assessmentText, intentText, nextStepsText } from './assessment-text.ts';
-import { type ConsentFlags, type Console, requireConsent } from './consent.ts';
+import { type ConsentFlags, type Console, requireCluster, requireConsent } from './consent.ts';
 import { readReport } from './report-file.ts';
 import { lostSecretsText } from './secrets.ts';
 import { openStoppedMember, type StoppedMember } from './stopped-host.ts';
@@ -19,6 +20,9 @@ Warning: the lost end of the log may have revoked keys or grants, disabled users
 Those keys and rights work again. Check n3xctl key list, user list and host list, and repeat what is missing.
 `;
 
+/** Time in ms that the other hosts get to join after an upgrade, before their VMs fail over. */
+const RETURN_MS = 15 * 60_000;
+
 /** How to recover. */
 export interface RecoverOptions extends ConsentFlags {
   readonly dataDir: string;
@@ -26,6 +30,8 @@ export interface RecoverOptions extends ConsentFlags {
   readonly reports: readonly string[];
   /** Continue even if hosts that are presumed lost answer. */
   readonly althoughAlive?: true;
+  /** Upgrade an old directory even if the hosts without a report may have newer data. */
+  readonly althoughMissing?: true;
 }
 
 /** Reads reports and compares them. Of two reports from one host, the newer counts. */
@@ -37,31 +43,52 @@ export async function compareReports(paths: readonly string[], own?: RecoveryRep
 }
 
 /**
- * Examines the survivors, explains the plan, asks, and makes this host the first of the new cluster. Returns the new
- * id.
+ * Examines the survivors, explains the plan, asks, and makes this host the first of the new cluster. Returns the id of
+ * the host's cluster.
  */
 export async function recover(options: RecoverOptions, console: Console): Promise<string> {
   const nowMs = Date.now();
   const member = await openStoppedMember(options.dataDir, nowMs);
   try {
     const assessment = await compareReports(options.reports, member.report);
-    console.stdout.write(assessmentText(assessment, member.membership.hostId, nowMs));
+    const isUpgrade = await isOld(member.data);
+    const upgraded = isUpgrade ? await upgradeWithoutRecovery(member, assessment, options) : undefined;
+    if (upgraded !== undefined) {
+      console.stdout.write(upgraded);
+      return assessment.clusterId;
+    }
+    console.stdout.write(assessmentText(assessment, member.membership.hostId, nowMs, isUpgrade));
     refuseIfNotBest(assessment, member);
     if (options.althoughAlive !== true) await refuseIfAlive(assessment, member);
     console.stdout.write(intentText(assessment, options.dataDir));
-    console.stdout.write(lostSecretsText(replayLog(member.data.stored).state, member.membership.hostId));
+    console.stdout.write(lostSecretsText(member.replayed.state, member.membership.hostId));
     await requireConsent(console, options, {
       kind: 'cluster',
       name: assessment.clusterName,
       clusterId: assessment.clusterId,
     });
-    const { clusterId, hasUsers } = await writeNewCluster(assessment, member, nowMs);
-    console.stdout.write(nextStepsText(assessment, clusterId));
-    if (hasUsers) console.stdout.write(REVOCATIONS_TEXT);
+    const { clusterId, hasUsers } = await writeNewCluster(assessment, member, nowMs, isUpgrade);
+    console.stdout.write(nextStepsText(assessment, clusterId, isUpgrade));
+    if (hasUsers && (assessment.mayBeLost || !isUpgrade)) console.stdout.write(REVOCATIONS_TEXT);
     return clusterId;
   } finally {
     await member.data.close();
   }
+}
+
+/** Upgrades an old directory within its cluster, and returns the text for the user. Undefined if it needs a recovery. */
+async function upgradeWithoutRecovery(
+  member: StoppedMember,
+  assessment: Assessment,
+  options: RecoverOptions,
+): Promise<string | undefined> {
+  requireCluster(options, assessment.clusterId);
+  // Loaded on demand because it pulls in the whole network stack.
+  const { followOthers, isOnlyVoter, refuseIfIncomplete, upgradeInPlace } = await import('./old-directory.ts');
+  if (isOnlyVoter(member)) return await upgradeInPlace(member);
+  const followed = options.althoughAlive === true ? undefined : await followOthers(member);
+  if (followed === undefined && options.althoughMissing !== true) refuseIfIncomplete(assessment);
+  return followed;
 }
 
 function refuseIfNotBest({ best }: Assessment, { membership, report }: StoppedMember): void {
@@ -92,11 +119,11 @@ async function refuseIfAlive({ missing }: Assessment, { data }: StoppedMember): 
 /** Writes the new database next to the old one and switches to it with one rename. */
 async function writeNewCluster(
   assessment: Assessment,
-  { data, membership }: StoppedMember,
+  { data, membership, replayed: { state, last } }: StoppedMember,
   nowMs: number,
+  isUpgrade: boolean,
 ): Promise<{ clusterId: string; hasUsers: boolean }> {
   const clusterId = randomBytes(16).toString('hex');
-  const { state, last } = replayLog(data.stored);
   const term = Math.max(...assessment.ranking.map((report) => Math.max(report.hardState.term, report.last.term))) + 1;
   const { hostId, meta, records } = renew(state, {
     clusterId,
@@ -105,7 +132,9 @@ async function writeNewCluster(
     lastIndex: last.index,
     term,
     successor: { type: 'member', hostId: membership.hostId },
+    returnMs: isUpgrade ? RETURN_MS : 0,
   });
   await data.changeCluster({ clusterId, hostId, name: membership.name, peers: [] }, { meta, records });
+  await data.raiseFormat(COMMAND_FORMATS[0]);
   return { clusterId, hasUsers: state.table('user').size + state.table('key').size > 0 };
 }

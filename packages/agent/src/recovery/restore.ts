@@ -3,15 +3,14 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { COMMAND_FORMATS } from '@n3x/core/machine/command';
-import { ClusterState } from '@n3x/core/machine/state/state';
+import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isPaused } from '@n3x/core/model/cluster/cluster';
 import { renew } from '@n3x/core/recovery/renew';
 import { namesIn } from '../base/files.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { readMarker } from '../drivers/microvm/marker.ts';
 import { durationText } from './assessment-text.ts';
-import { type LoadedBackup, loadBackup } from './backup-source.ts';
+import { type LoadedBackup, loadBackup, stateOf } from './backup-source.ts';
 import { type ConsentFlags, type Console, requireConsent } from './consent.ts';
 import { rescueSecrets } from './secrets.ts';
 import { openStopped } from './stopped-host.ts';
@@ -33,7 +32,7 @@ export async function restore(options: RestoreOptions, console: Console): Promis
   const { name, dataDir } = config;
   const backup = await loadBackup(file);
   const { header } = backup;
-  checkFormat(file, header.commandFormat, header.n3xVersion);
+  const state = stateOf(backup, file);
   const data = await openStopped(dataDir);
   try {
     const member = data.identity.cluster;
@@ -43,7 +42,6 @@ export async function restore(options: RestoreOptions, console: Console): Promis
         `nothing was changed: the host of ${dataDir} is a member of cluster ${member.clusterId}. Restore on a host that belongs to no cluster, or use "n3xd recover" to rebuild this cluster from its own data`,
       );
     }
-    const state = ClusterState.fromRecords(header.index, backup.records);
     const heldBack = await vmsWithoutData(state, config);
     const secrets = await rescueSecrets(state, dataDir, options.recoveryKey);
     console.stdout.write(restoreText(backup, state, config, heldBack) + (secrets?.text ?? ''));
@@ -69,16 +67,6 @@ export async function restore(options: RestoreOptions, console: Console): Promis
   } finally {
     await data.close();
   }
-}
-
-/** Throws `N3X_VERSION` unless this build reads the command format of a backup. */
-export function checkFormat(file: string, format: number, version: string): void {
-  const [low, high] = COMMAND_FORMATS;
-  if (format >= low && format <= high) return;
-  throw new N3xError(
-    ERROR_CODES.version,
-    `${file} comes from a cluster with command format ${format}, and this n3xd reads formats ${low} to ${high}: use n3x ${version}`,
-  );
 }
 
 /**

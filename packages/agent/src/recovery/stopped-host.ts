@@ -1,11 +1,13 @@
 /** Opens the data directory of a host whose n3xd is stopped. While it is open, n3xd cannot start. */
 
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import type { Replayed } from '@n3x/core/recovery/replay';
 import type { RecoveryReport } from '@n3x/core/recovery/report';
 import { survey } from '@n3x/core/recovery/survey';
 import { readdir } from '../base/disk.ts';
 import { errorCode } from '../base/files.ts';
 import { N3X_VERSION } from '../base/version.ts';
+import { replayAnyLog } from '../migrations/old-entries.ts';
 import { type DataDirectory, openDataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
 
@@ -43,6 +45,8 @@ export interface StoppedMember {
   readonly data: DataDirectory;
   /** Which cluster the host belongs to, with its id and name there. */
   readonly membership: ClusterMembership;
+  /** The state after its whole log. */
+  readonly replayed: Replayed;
   readonly report: RecoveryReport;
 }
 
@@ -69,8 +73,9 @@ export async function openStoppedMember(path: string, nowMs: number): Promise<St
     }
     const { clusterId, hostId, name } = membership;
     const { peerId } = data.identity;
-    const report = survey(data.stored, { clusterId, hostId, name, peerId, n3xVersion: N3X_VERSION, nowMs });
-    return { data, membership, report };
+    const replayed = await replayAnyLog(data.stored, nowMs);
+    const report = survey(data.stored, replayed, { clusterId, hostId, name, peerId, n3xVersion: N3X_VERSION, nowMs });
+    return { data, membership, replayed, report };
   } catch (error) {
     await data.close();
     throw error;

@@ -105,7 +105,6 @@ t.test('a run that is damaged or lost is refused', async (t) => {
   const directory = await scratch(t);
   const store = await openStore(directory, { onStored: () => undefined });
   await store.load();
-  store.allowRuns();
   // Each run replaces the last entry of the one before.
   for (const first of [1, 3, 5]) {
     const entries = [0, 1, 2].map(

@@ -4,12 +4,10 @@ import { mkdir, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { N3xError } from '@n3x/core/base/errors';
-import { Level } from 'level';
 import t, { type Test } from 'tap';
 import { scratch } from '../base/test-scratch.ts';
 import { type DataDirectory, openDataDirectory } from './data-directory.ts';
 import type { ClusterMembership } from './identity.ts';
-import { firstIndexOf, LOG_RANGE } from './keys.ts';
 import { openStore } from './level-store.ts';
 import { readWatchdogName } from './watchdog-name.ts';
 
@@ -57,7 +55,7 @@ t.test('a new directory gets a key that stays, readable by its owner only', asyn
   await first.close();
   t.equal((await stat(path)).mode & 0o777, 0o700);
   t.equal((await stat(join(path, 'identity.json'))).mode & 0o777, 0o600);
-  t.equal(await readFile(join(path, 'FORMAT'), 'utf8'), '1 n3x 0.1.0\n');
+  t.equal(await readFile(join(path, 'FORMAT'), 'utf8'), '4 n3x 0.1.0\n');
   t.same((await readdir(path)).sort(), ['FORMAT', 'db', 'identity.json'], 'no temporary files remain');
   const second = await open(path);
   t.equal(second.identity.peerId, peerId);
@@ -185,55 +183,27 @@ t.test('a directory from a newer n3x, or with an invalid format, is refused', as
   t.match(await refusal(path), { code: 'N3X_CORRUPT', message: /FORMAT in .* is not a format number/ });
 });
 
-t.test('the layout changes only with a command format that older builds cannot read', async (t) => {
-  const path = await newPath(t);
-  const data = await open(path);
-  const format = () => readFile(join(path, 'FORMAT'), 'utf8');
-  const append = (first: number) =>
-    data.store.write({
-      token: first,
-      sync: true,
-      entries: [first, first + 1].map((index) => ({ type: 'normal', index, term: 1, data: new Uint8Array(1) })),
-    });
-  await data.raiseFormat(5);
-  append(1);
-  t.equal(await format(), '1 n3x 0.1.0\n');
-
-  await mkdir(join(path, '.FORMAT.tmp'));
-  await t.rejects(data.raiseFormat(6), { code: 'N3X_STORAGE' });
-  append(3);
-  t.equal(await format(), '1 n3x 0.1.0\n', 'a failure changes nothing');
-
-  await rm(join(path, '.FORMAT.tmp'), { recursive: true });
-  await data.raiseFormat(6);
-  append(5);
-  await data.close();
-  t.equal(await format(), '2 n3x 0.1.0\n');
-  const db = new Level(join(path, 'db'));
-  t.same((await db.keys(LOG_RANGE).all()).map(firstIndexOf), [1, 2, 3, 4, 5], 'only the last two entries are joined');
-  await db.close();
-});
-
-t.test('a host that has left its cluster can go back to an older build', async (t) => {
+t.test('the format rises with the command format, and falls when the host leaves its cluster', async (t) => {
   const path = await newPath(t);
   const data = await open(path);
   const format = async () => (await readFile(join(path, 'FORMAT'), 'utf8'))[0];
-  await data.raiseFormat(6);
+  await mkdir(join(path, '.FORMAT.tmp'));
+  await data.raiseFormat(8);
+  await t.rejects(data.raiseFormat(9), { code: 'N3X_STORAGE' });
+  t.equal(await format(), '4', 'a failure changes nothing');
+  await rm(join(path, '.FORMAT.tmp'), { recursive: true });
+  for (const commandFormat of [9, 8]) await data.raiseFormat(commandFormat);
+  t.equal(await format(), '5');
   await data.leaveCluster();
-  await data.raiseFormat(5);
-  t.equal(await format(), '1');
-  await data.raiseFormat(6);
-  t.equal(await format(), '2');
+  t.equal(await format(), '4');
 
+  await data.raiseFormat(9);
   await mkdir(join(path, '.FORMAT.tmp'));
   await t.rejects(data.leaveCluster(), { code: 'N3X_STORAGE' });
   await data.close();
   await rm(join(path, '.FORMAT.tmp'), { recursive: true });
-  const again = await open(path);
-  t.equal(await format(), '1', 'the next start completes an interrupted leave');
-  await again.raiseFormat(6);
-  t.equal(await format(), '2');
-  await again.close();
+  await (await open(path)).close();
+  t.equal(await format(), '4', 'the next start completes an interrupted leave');
 });
 
 t.test('a second process is refused with the pid of the first, until the first is killed', async (t) => {
@@ -264,13 +234,4 @@ t.test('a path that cannot be a directory is a storage error', async (t) => {
   const path = await newPath(t);
   await (await open(path)).close();
   t.match(await refusal(join(path, 'FORMAT')), { code: 'N3X_STORAGE', message: /FORMAT cannot be used/ });
-});
-
-t.test('command format 7 gives a directory format 3, which 0.3.0 refuses as newer', async (t) => {
-  const path = await newPath(t);
-  const data = await open(path);
-  for (const commandFormat of [6, 7, 6]) await data.raiseFormat(commandFormat);
-  await data.close();
-  t.equal(await readFile(join(path, 'FORMAT'), 'utf8'), '3 n3x 0.1.0\n');
-  await t.resolves(open(path).then((again) => again.close()));
 });

@@ -32,7 +32,7 @@ import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import { syncDirectory, writeFileAtomically } from '../base/atomic-file.ts';
 import { mkdir, readdir, readFile } from '../base/disk.ts';
-import { hasCode } from '../base/files.ts';
+import { unlessCode } from '../base/files.ts';
 import { noteDeparture } from './departure.ts';
 import {
   type ClusterMembership,
@@ -42,25 +42,22 @@ import {
   readIdentity,
   writeIdentity,
 } from './identity.ts';
-import { type LevelStore, openStore, type StoreOptions } from './level-store.ts';
+import { type LevelStore, openStore, readStore, type StoreOptions } from './level-store.ts';
 import { corruptStore } from './storage-error.ts';
 import { nameWatchdog } from './watchdog-name.ts';
 
 /**
- * A directory starts in the first format, so that its host can be downgraded to an older n3xd. The second format adds
- * runs: several log entries or results in one value (`codec.ts`).
- */
-const FORMATS = { first: 1, runs: 2 };
-/** Every build that reads this command format, the version of the commands in the log, also reads runs. */
-const RUNS_SINCE = 6;
-
-/**
- * The directory format for a command format. From the format with runs onwards, each command format gets its own
- * number, because an older n3xd would mistake the newer records for damage.
+ * The directory format for a command format. Each has its own number, because an older n3xd would mistake the newer
+ * records for damage.
  */
 function formatFor(commandFormat: number): number {
-  return Math.max(FORMATS.first, FORMATS.runs + commandFormat - RUNS_SINCE);
+  return commandFormat - 4;
 }
+
+/** A directory begins in the format of the oldest build that may share a cluster with this one. */
+const INITIAL_FORMAT = formatFor(COMMAND_FORMATS[0]);
+/** The oldest format. It has no runs (`codec.ts`), and is read like the others. */
+const OLDEST_FORMAT = 1;
 
 /** Name of the database of a host that never changed its cluster. */
 const DATABASE = 'db';
@@ -85,6 +82,8 @@ export interface DataDirectory {
   releaseStored(): void;
   readonly identity: Identity;
   readonly privateKey: PrivateKey;
+  /** Whether `FORMAT` keeps out the builds that cannot share a cluster with this one. */
+  readonly isMarked: boolean;
   /**
    * Makes this host a member, durably. The store first gets `bootstrap` (the snapshot of `cluster init`), or nothing
    * when the state will come from the leader. Then the membership is recorded. Returns the content of the store. Throws
@@ -102,10 +101,9 @@ export interface DataDirectory {
    * archive, and `store` refers to the new one from then on. If it throws N3X_STORAGE, nothing has changed.
    */
   changeCluster(cluster: ClusterMembership, snapshot?: StorageWrite['snapshot']): Promise<StoredState>;
-  /**
-   * Changes to the newest layout that all builds for a command format read. Call it with the format in force. Throws
-   * N3X_STORAGE, and the directory then keeps working in its old layout.
-   */
+  /** Stores a later applied state of the same log, and drops the entries up to it. Throws N3X_STORAGE. */
+  advance(to: Pick<StoredState, 'applied' | 'records'>): Promise<void>;
+  /** Keeps out the builds that cannot read a command format. Call it with the format in force. Throws N3X_STORAGE. */
   raiseFormat(commandFormat: number): Promise<void>;
   /** Completes pending writes and releases the lock. */
   close(): Promise<void>;
@@ -142,9 +140,10 @@ export async function openDataDirectory(path: string, options: DataDirectoryOpti
       await writeIdentity(identityPath, identity);
     } else if (storedIdentity.cluster === undefined) {
       await store.wipe();
-      // A host without a cluster has a newer format only if leaving its last cluster was interrupted.
-      if (format > FORMATS.first) await resetFormat(path, options.n3xVersion);
-      format = FORMATS.first;
+    }
+    if (identity.cluster === undefined && format !== INITIAL_FORMAT) {
+      await resetFormat(path, options.n3xVersion);
+      format = INITIAL_FORMAT;
     }
     const stored = await store.load();
     if (identity.cluster !== undefined && !store.initialised) throw corruptStore(path, 'db', 'is empty');
@@ -153,6 +152,16 @@ export async function openDataDirectory(path: string, options: DataDirectoryOpti
     await store.close();
     throw error;
   }
+}
+
+/**
+ * Reads the store of a member whose directory is not marked ({@link DataDirectory.isMarked}), and changes no byte.
+ * Undefined for any other directory. Throws like {@link openDataDirectory}.
+ */
+export async function readOlderLayout(path: string, n3xVersion: string): Promise<StoredState | undefined> {
+  if ((await readFormat(path, n3xVersion)) >= INITIAL_FORMAT) return undefined;
+  const identity = await readIdentity(join(path, 'identity.json'));
+  return identity?.cluster && (await readStore(join(path, identity.database ?? DATABASE)));
 }
 
 /** The directory of the current database. */
@@ -183,6 +192,10 @@ class OpenDataDirectory implements DataDirectory {
 
   get privateKey(): PrivateKey {
     return identityKey(this.#identity, this.#identityPath);
+  }
+
+  get isMarked(): boolean {
+    return this.#format >= INITIAL_FORMAT;
   }
 
   get #identityPath(): string {
@@ -235,7 +248,7 @@ class OpenDataDirectory implements DataDirectory {
     await this.#saveIdentity(rest);
     await this.store.wipe();
     this.#stored = await this.store.load();
-    this.#format = FORMATS.first;
+    this.#format = INITIAL_FORMAT;
     await resetFormat(this.path, this.#options.n3xVersion);
   }
 
@@ -261,13 +274,21 @@ class OpenDataDirectory implements DataDirectory {
     return stored;
   }
 
+  async advance({ applied, records }: Pick<StoredState, 'applied' | 'records'>): Promise<void> {
+    const { hardState } = this.stored;
+    await this.#store.writeNow({
+      hardState: { ...hardState, commit: Math.max(hardState.commit, applied.index) },
+      applied: { meta: applied, changes: [...records], replacesAll: true },
+      compact: applied,
+    });
+    this.#stored = await this.#store.load();
+  }
+
   async raiseFormat(commandFormat: number): Promise<void> {
     const format = formatFor(commandFormat);
-    if (this.#format < format) {
-      await asStorageError(this.path, () => writeFormat(this.path, format, this.#options.n3xVersion));
-      this.#format = format;
-    }
-    if (this.#format >= FORMATS.runs) this.#store.allowRuns();
+    if (this.#format >= format) return;
+    await asStorageError(this.path, () => writeFormat(this.path, format, this.#options.n3xVersion));
+    this.#format = format;
   }
 
   async close(): Promise<void> {
@@ -280,9 +301,9 @@ class OpenDataDirectory implements DataDirectory {
   }
 }
 
-/** Lets older builds open a directory again. Its host must belong to no cluster, so that they wipe its database. Throws N3X_STORAGE. */
+/** Lets the previous release open a directory again. Its host must belong to no cluster, so that it wipes its database. Throws N3X_STORAGE. */
 export async function resetFormat(path: string, n3xVersion: string): Promise<void> {
-  await asStorageError(path, () => writeFormat(path, FORMATS.first, n3xVersion));
+  await asStorageError(path, () => writeFormat(path, INITIAL_FORMAT, n3xVersion));
 }
 
 /** Saves a copy of an identity as `identity-<cluster id>.json`, before it is replaced by one with the same key. */
@@ -301,21 +322,14 @@ async function freeDatabaseName(path: string, clusterId: string): Promise<string
   }
 }
 
-/** Creates the directory if needed. Returns its format, which this build can read. */
+/** Returns the directory's format, which this build can read. The oldest one if it names none. */
 async function readFormat(path: string, n3xVersion: string): Promise<number> {
-  const text = await asStorageError(path, async () => {
-    await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
-    try {
-      return await readFile(join(path, 'FORMAT'), 'utf8');
-    } catch (error) {
-      if (!hasCode(error, 'ENOENT')) throw error;
-      return await writeFormat(path, FORMATS.first, n3xVersion);
-    }
-  });
+  const text = await asStorageError(path, () => unlessCode(readFile(join(path, 'FORMAT'), 'utf8'), 'ENOENT'));
+  if (text === undefined) return OLDEST_FORMAT;
   const match = /^(\d+) n3x (\S+)\n$/.exec(text);
   if (match === null) throw corruptStore(path, 'FORMAT', 'is not a format number');
   const format = Number(match[1]);
-  if (format < FORMATS.first) throw corruptStore(path, 'FORMAT', `names the unknown format ${format}`);
+  if (format < OLDEST_FORMAT) throw corruptStore(path, 'FORMAT', `names the unknown format ${format}`);
   const newest = formatFor(COMMAND_FORMATS[1]);
   if (format > newest) {
     throw new N3xError(
@@ -328,11 +342,8 @@ async function readFormat(path: string, n3xVersion: string): Promise<number> {
   return format;
 }
 
-/** Writes the file `FORMAT`, and returns its text. */
-async function writeFormat(path: string, format: number, n3xVersion: string): Promise<string> {
-  const text = `${format} n3x ${n3xVersion}\n`;
-  await writeFileAtomically(join(path, 'FORMAT'), text, FILE_MODE);
-  return text;
+async function writeFormat(path: string, format: number, n3xVersion: string): Promise<void> {
+  await writeFileAtomically(join(path, 'FORMAT'), `${format} n3x ${n3xVersion}\n`, FILE_MODE);
 }
 
 async function asStorageError<T>(path: string, run: () => Promise<T>): Promise<T> {

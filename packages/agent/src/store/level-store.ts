@@ -10,11 +10,15 @@
  * batch and in its memory table), so they must fit there. Records are encoded straight into the batch and not copied
  * otherwise.
  */
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
+import { N3xError } from '@n3x/core/base/errors';
 import type { StorageOutcome, StoragePort, StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import type { LogIndex, SnapshotMeta } from '@n3x/core/raft/types';
 import { Level } from 'level';
+import { copyFile, mkdtemp, rm } from '../base/disk.ts';
+import { namesIn } from '../base/files.ts';
 import { type StoreMetaContent, sealMeta } from './codec.ts';
 import { checkDatabaseFiles } from './database-files.ts';
 import { META_KEY } from './keys.ts';
@@ -66,11 +70,40 @@ interface PendingBatch {
  * first write.
  */
 export async function openStore(directory: string, options: StoreOptions): Promise<LevelStore> {
+  await checkDatabase(directory);
+  return await openFiles(directory, directory, options);
+}
+
+/**
+ * Reads the database at `directory` from a temporary copy, because LevelDB rewrites the files that it opens. Throws like
+ * {@link openStore}.
+ */
+export async function readStore(directory: string): Promise<StoredState> {
+  await checkDatabase(directory);
+  await using stack = new AsyncDisposableStack();
+  let copy: string;
+  try {
+    copy = await mkdtemp(join(tmpdir(), 'n3x-db-'));
+    stack.defer(() => rm(copy, { recursive: true }));
+    for (const name of await namesIn(directory)) await copyFile(join(directory, name), join(copy, name));
+  } catch (cause) {
+    throw new N3xError('N3X_STORAGE', `cannot copy ${directory} to ${tmpdir()}, to read it`, { cause });
+  }
+  const store = await openFiles(copy, directory, { onStored: () => undefined });
+  stack.defer(() => store.close());
+  return await store.load();
+}
+
+async function checkDatabase(directory: string): Promise<void> {
   // Check the lock before the files, because a running process may have half written them.
   const holder = await lockHolder(join(directory, 'LOCK'));
   if (holder !== undefined) throw lockedDatabase(directory, holder);
   await checkDatabaseFiles(directory);
-  const db: Database = new Level(directory, {
+}
+
+/** Opens the files in `location`. Errors name `directory`. */
+async function openFiles(location: string, directory: string, options: StoreOptions): Promise<LevelStore> {
+  const db: Database = new Level(location, {
     keyEncoding: 'utf8',
     valueEncoding: 'view',
     // Uncompressed table files can be checked before LevelDB touches them.
@@ -97,7 +130,6 @@ export class LevelStore implements StoragePort {
   #positions: Positions = emptyPositions();
   #log = new StoredLog();
   #records = new StoredRecords();
-  #mayUseRuns = false;
 
   #loaded = false;
   #closing = false;
@@ -137,14 +169,6 @@ export class LevelStore implements StoragePort {
   }
 
   /**
-   * Allows runs until the next wipe: several entries or results may then share one value. Builds for data format 1
-   * cannot read such a store.
-   */
-  allowRuns(): void {
-    this.#mayUseRuns = true;
-  }
-
-  /**
    * Reads everything back and verifies checksums, contiguity and completeness. No write may be in progress. Throws
    * N3X_CORRUPT naming the problem, or N3X_STORAGE.
    */
@@ -176,12 +200,16 @@ export class LevelStore implements StoragePort {
    */
   async initialise(snapshot?: StorageWrite['snapshot']): Promise<void> {
     assert(this.#loaded && !this.#initialised, 'initialise a store that is in use');
+    if (snapshot === undefined) return await this.writeNow({});
+    const { index, term } = snapshot.meta;
+    await this.writeNow({ snapshot, hardState: { term, vote: 0, commit: index } });
+  }
+
+  /** Writes while no loop runs. Durable when it resolves. Throws N3X_STORAGE on a disk error. */
+  async writeNow(write: Omit<StorageWrite, 'token' | 'sync'>): Promise<void> {
     this.#throwIfFailed();
     const collecting = this.#currentBatch();
-    if (snapshot !== undefined) {
-      const { index, term } = snapshot.meta;
-      this.#add(collecting.batch, { token: 0, sync: true, snapshot, hardState: { term, vote: 0, commit: index } });
-    }
+    this.#add(collecting.batch, { token: 0, sync: true, ...write });
     collecting.urgent = true;
     this.#schedule();
     await this.#idle();
@@ -203,7 +231,6 @@ export class LevelStore implements StoragePort {
       throw databaseError(this.#directory, error);
     }
     this.#adoptLoaded(undefined);
-    this.#mayUseRuns = false;
     this.#loaded = true;
   }
 
@@ -306,19 +333,19 @@ export class LevelStore implements StoragePort {
       this.#log.reset(batch, index);
       // Puts follow the deletes of the same batch, so deleting a record that stays is fine.
       this.#records.clear(batch);
-      this.#records.change(batch, snapshot.records, this.#mayUseRuns);
+      this.#records.change(batch, snapshot.records);
       positions.compacted = { index, term };
       positions.applied = copyMeta(snapshot.meta);
     }
     if (entries?.[0] !== undefined) {
       assert(entries[0].index > positions.compacted.index, 'no entry replaces a compacted one');
-      this.#log.append(batch, entries, this.#mayUseRuns);
+      this.#log.append(batch, entries);
     }
     if (hardState !== undefined) positions.hardState = { ...hardState };
     if (applied !== undefined) {
       assert(applied.meta.index >= positions.applied.index, `applied index moves back to ${applied.meta.index}`);
       if (applied.replacesAll) this.#records.clear(batch);
-      this.#records.change(batch, applied.changes, this.#mayUseRuns);
+      this.#records.change(batch, applied.changes);
       positions.applied = copyMeta(applied.meta);
     }
     if (compact !== undefined && compact.index > positions.compacted.index) {

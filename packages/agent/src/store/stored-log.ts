@@ -32,11 +32,8 @@ export class StoredLog {
     return this.#lastIndex;
   }
 
-  /**
-   * Writes entries, which replace all from their first index on. Unless runs of several entries are allowed, each run
-   * has one entry.
-   */
-  append(batch: Changes, entries: readonly Entry[], mayUseRuns: boolean): void {
+  /** Writes entries, which replace all from their first index on. */
+  append(batch: Changes, entries: readonly Entry[]): void {
     const first = entries[0]?.index;
     if (first === undefined) return;
     assert(first <= this.#lastIndex + 1, `entry ${first} after ${this.#lastIndex}`);
@@ -49,7 +46,7 @@ export class StoredLog {
       this.#lastIndex = entry.index;
       run.push(entry);
       bytes += entry.type === 'normal' ? entry.data.length : 0;
-      if (mayUseRuns && bytes < RUN_BYTES && entry !== entries.at(-1)) continue;
+      if (bytes < RUN_BYTES && entry !== entries.at(-1)) continue;
       this.#put(batch, entry.index - run.length + 1, run);
       run = [];
       bytes = 0;

@@ -41,11 +41,11 @@ export class StoredRecords {
     return this.#runs[0]?.kept[0];
   }
 
-  /** Writes changes in their order. Unless runs are allowed, results go into a run only if there are runs already. */
-  change(batch: Changes, changes: Iterable<RecordChange>, mayUseRuns: boolean): void {
+  /** Writes changes in their order. */
+  change(batch: Changes, changes: Iterable<RecordChange>): void {
     for (const [name, value] of changes) {
       const index = requestIndexOf(name);
-      if (index !== undefined && this.#changeResult(batch, index, value, mayUseRuns)) continue;
+      if (index !== undefined && this.#changeResult(batch, index, value)) continue;
       if (value === null) this.#delete(batch, name);
       else this.#put(batch, name, value);
     }
@@ -61,16 +61,13 @@ export class StoredRecords {
   }
 
   /**
-   * Adds a result to the next run, or drops the oldest result if `value` is null. Returns false if the result must be
-   * handled as a separate record instead.
+   * Adds a result to the next run, or drops the oldest result if `value` is null. Returns false if the result to drop
+   * is a separate record, as in the oldest layout.
    */
-  #changeResult(batch: Changes, index: LogIndex, value: Uint8Array | null, mayUseRuns: boolean): boolean {
+  #changeResult(batch: Changes, index: LogIndex, value: Uint8Array | null): boolean {
     const newest = this.#nextRun.at(-1)?.index ?? this.#runs.at(-1)?.kept.at(-1) ?? 0;
     if (value !== null) {
       assert(index > newest, 'results are added in the order of their indexes');
-      // Once a run exists, every later result must go into a run too, because loading takes the results in runs for the
-      // newest.
-      if (!mayUseRuns && newest === 0) return false;
       this.#nextRun.push({ index, value });
       this.#nextRunBytes += value.length;
       if (this.#nextRunBytes >= RUN_BYTES) this.#endRun(batch);

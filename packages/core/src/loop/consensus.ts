@@ -67,6 +67,8 @@ export interface ConsensusHost {
   logNeeds(): readonly LogIndex[];
 }
 
+type ConsensusPorts = Pick<Ports, 'storage' | 'transport' | 'journal' | 'random'>;
+
 /** Peer messages for the consensus. */
 export type ConsensusMessage = RaftPeerMessage | SnapshotChunk | SnapshotAck;
 
@@ -88,7 +90,7 @@ interface PendingWrite {
 
 /** The Raft node of one host, with its log, writes and snapshots. */
 export class Consensus {
-  readonly #ports: Ports;
+  readonly #ports: ConsensusPorts;
   readonly #options: LoopOptions;
   readonly #host: ConsensusHost;
   readonly #node: RawNode;
@@ -123,7 +125,7 @@ export class Consensus {
   #isLeader = false;
   #nowMs = 0;
 
-  constructor(options: LoopOptions, ports: Ports, stored: StoredState, host: ConsensusHost) {
+  constructor(options: LoopOptions, ports: ConsensusPorts, stored: StoredState, host: ConsensusHost) {
     this.#options = options;
     this.#ports = ports;
     this.#host = host;

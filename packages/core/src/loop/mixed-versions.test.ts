@@ -97,3 +97,14 @@ t.test(
     });
   },
 );
+
+t.test('a host takes no state that is older than its rules', async (t) => {
+  const world = new TestWorld();
+  world.run(2_000);
+  const joinLaterBuild = () => world.join(2, { commandFormats: [NEXT, NEXT] });
+  t.throws(joinLaterBuild, {
+    code: 'N3X_VERSION',
+    message: /still uses the old command format/,
+    details: { format: NOW },
+  });
+});

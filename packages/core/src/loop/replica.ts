@@ -188,10 +188,13 @@ export class Replica {
     return this.#state.cluster?.commandFormat ?? this.#parts.options.commandFormats[0];
   }
 
-  /** Stops before the first entry of a format that came into force while this host was away. */
+  /** Stops before any entry is applied to a state whose format this build has no rules for. */
   #stopUnlessReadable({ cluster, index }: ClusterState): void {
     if (cluster === undefined || supportsFormat(this.#parts.options.commandFormats, cluster.commandFormat)) return;
-    throwUnsupportedFormat(index, cluster.commandFormat);
+    const format = cluster.commandFormat;
+    if (format > this.#parts.options.commandFormats[1]) throwUnsupportedFormat(index, format);
+    const message = `the cluster still uses the old command format ${format}: install the version that the other hosts run, and see "n3xctl manual upgrades"`;
+    throw new N3xError(ERROR_CODES.version, message, { details: { index, format } });
   }
 }
 

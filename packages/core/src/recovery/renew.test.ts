@@ -278,7 +278,7 @@ t.test('the log is replayed to its end, and described', async (t) => {
   t.equal(held.records.size, stored(6, 2).records.size, 'what was stored is as it was');
 
   const of = { clusterId: OLD_ID, hostId: 1, name: 'n1', peerId: 'peer-1', n3xVersion: '0.1.0', nowMs: 5 };
-  const report = survey(all, of);
+  const report = survey(all, replayLog(all), of);
   t.same(recoveryReportSchema.parse(JSON.parse(JSON.stringify(report))), report);
   t.match(report, {
     clusterName: 'lab',

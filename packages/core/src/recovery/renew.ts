@@ -69,6 +69,8 @@ export interface RenewOptions {
   /** Secrets whose keys were wrapped for the successor's host, so that it can open them. */
   readonly secrets?: RescuedSecrets | undefined;
   readonly totalLoss?: TotalLoss;
+  /** Least time in ms for which the VMs of the other hosts do not fail over, because those are about to join. */
+  readonly returnMs?: number;
 }
 
 /** The first Raft snapshot of the successor. */
@@ -100,7 +102,7 @@ export function renew(state: ClusterState, options: RenewOptions): Renewed {
   }
   const successorHost = putSuccessor(tx, state.cluster ?? cluster, options);
   if (totalLoss?.isAlone) notes.push(...fitOnto(tx, successorHost));
-  const lost = markOthersLost(tx, successorHost);
+  const lost = markOthersLost(tx, successorHost, options.returnMs ?? 0);
   // The lost entries may have moved any VM to any host.
   if (lost.length > 0) for (const host of [...state.hosts()]) tx.put({ ...host, awaited: true });
   if (successor.type === 'new') forgetVolumeReports(tx, successorHost);
@@ -194,7 +196,7 @@ function votingRole({ settings }: Pick<Host, 'settings'>): Host['settings']['rol
 }
 
 /** Marks all other hosts as lost and unreachable. Returns their names. */
-function markOthersLost(tx: Transaction, successorHost: Host): string[] {
+function markOthersLost(tx: Transaction, successorHost: Host, returnMs: number): string[] {
   const lost: string[] = [];
   for (const { inOutage: _, ...host } of [...tx.state.hosts()]) {
     if (host.id === successorHost.id) continue;
@@ -202,7 +204,7 @@ function markOthersLost(tx: Transaction, successorHost: Host): string[] {
     if (host.membership === 'lost') continue;
     // A host that was leaving is still leaving.
     const membership = host.membership === 'leaving' ? 'leaving' : 'lost';
-    const restarting = assumedRestartLease(tx, host);
+    const restarting = assumedRestartLease(tx, host, returnMs);
     const lease = restarting === undefined ? {} : { restarting };
     tx.put({ ...host, ...lease, membership, reachable: false, reachableSinceMs: tx.atMs });
   }
@@ -213,10 +215,10 @@ function markOthersLost(tx: Transaction, successorHost: Host): string[] {
  * Returns the restart lease to assume for a lost host, because the unknown part of the old log may have granted it one.
  * Such a lease lets a host's fenced VMs keep running during a restart of n3xd.
  */
-function assumedRestartLease(tx: Transaction, { restarting }: Host): Restarting | undefined {
+function assumedRestartLease(tx: Transaction, { restarting }: Host, returnMs: number): Restarting | undefined {
   const limits = restartLimits(tx.state.cluster?.settings);
   if (limits === undefined) return restarting;
-  const waitMs = Math.max(limits.waitMs, restarting?.waitMs ?? 0);
+  const waitMs = Math.max(limits.waitMs, restarting?.waitMs ?? 0, returnMs);
   return { index: tx.index, sinceMs: tx.atMs, holdMs: limits.holdMs, waitMs };
 }
 

@@ -1,7 +1,7 @@
 /** Creates the recovery report of a surviving host from its store. */
 import type { StoredState } from '../ports/storage.ts';
 import { describeEntry } from './describe-entry.ts';
-import { replayLog } from './replay.ts';
+import type { Replayed } from './replay.ts';
 import { plainConfState, REPORT_FORMAT, REPORT_TAIL_MAX, type RecoveryReport, type ReportEntry } from './report.ts';
 
 /** The host that a store belongs to. */
@@ -22,9 +22,12 @@ function termRuns(stored: StoredState): { term: number; from: number }[] {
   return runs;
 }
 
-/** The report of a survivor. Throws the same errors as {@link replayLog}. */
-export function survey(stored: StoredState, surveyed: SurveyedHost): RecoveryReport {
-  const { state, confStates, last } = replayLog(stored);
+/** The report of a survivor, from its store and the state after its whole log. */
+export function survey(
+  stored: StoredState,
+  { state, confStates, last }: Replayed,
+  surveyed: SurveyedHost,
+): RecoveryReport {
   const commit = Math.max(stored.hardState.commit, stored.applied.index);
   const hostName = (id: number): string => state.host(id)?.name ?? `with id ${id}`;
   const uncommitted = stored.entries.filter((entry) => entry.index > commit);

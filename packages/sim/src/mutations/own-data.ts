@@ -14,10 +14,6 @@ export const OWN_DATA_MUTATIONS: readonly Mutation[] = [
     find: "if (place.obstacle === 'scratch' || (place.readOnly",
     replace: "if (place.type === 'unknown' || place.obstacle === 'scratch' || (place.readOnly",
   }),
-  bug('older-vms-get-no-places', 'the rise of the command format leaves existing VMs as they are', UPGRADED, {
-    find: 'introducePlaces(tx);',
-    replace: 'void tx;',
-  }),
   bug('start-before-places', 'a host starts a build before the log has its places', OWN, {
     find: '!placesAreKnown(vm, observed)',
     replace: 'false',

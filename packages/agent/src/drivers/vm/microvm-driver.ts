@@ -54,7 +54,6 @@ import { KeptData } from './kept-data.ts';
 import { cleanLeft, findLeftVolumes, type LeftBehind } from './left-behind.ts';
 import { Transfers } from './live/transfers.ts';
 import { Observer } from './observer.ts';
-import { restrictOldFiles } from './old-files.ts';
 import { cleanOrphan, findOrphans, type Orphan, type OrphanContext } from './orphans.ts';
 import { openGuestPort } from './ports/guest-port.ts';
 import { bootStartMs } from './probes/guest-boot.ts';
@@ -404,6 +403,11 @@ export class MicrovmDriver implements DriverPort {
     });
   }
 
+  /** The directories of the VMs. */
+  get layout(): Layout {
+    return this.#layout;
+  }
+
   /** Reports all VMs on the host even if nothing has changed, for a new listener. */
   observeAgain(): void {
     this.#observer.observeAgain();
@@ -411,7 +415,6 @@ export class MicrovmDriver implements DriverPort {
 
   /** Starts to watch. The first report follows. */
   start(): void {
-    void restrictOldFiles(this.#layout, this.#options.journal);
     this.#recoverGuests();
     this.#observer.start();
   }

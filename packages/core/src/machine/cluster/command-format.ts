@@ -1,10 +1,11 @@
 /** Raises the command format in force, which is the version of the commands that all hosts write and apply. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
+import { migrateRecords } from '../../migrations/migrations.ts';
+import type { Cluster } from '../../model/cluster/cluster.ts';
 import type { Entry } from '../kind.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
-import { introducePlaces, PLACES_SINCE } from '../vm/data-places.ts';
 import type { ClusterCommand } from './commands.ts';
 import { hostsWithoutFormat } from './formats.ts';
 
@@ -29,13 +30,17 @@ export function applyCommandFormatRaise(
       },
     );
   }
+  raiseFormat(tx, cluster, format);
+  return done();
+}
+
+/** Puts a format in force, and migrates the records to it. */
+export function raiseFormat(tx: Transaction, cluster: Cluster, format: number): void {
   tx.put({ ...cluster, commandFormat: format });
-  // From this format on, each VM records where its data is (`dataPlaces`). Fill that in for the existing VMs.
-  if (cluster.commandFormat < PLACES_SINCE && format >= PLACES_SINCE) introducePlaces(tx);
+  migrateRecords(tx, cluster.commandFormat, format);
   tx.event(
     { kind: 'cluster', name: cluster.name },
     'CommandFormatRaised',
     `the cluster now uses command format ${format} instead of ${cluster.commandFormat}: older builds of n3xd can no longer be members`,
   );
-  return done();
 }

@@ -6,7 +6,6 @@ import type { DataPlace } from '../../model/volume/data-place.ts';
 import { isDisposable } from '../../model/volume/vm-data.ts';
 import { hasPartialBackup } from '../backup/gaps.ts';
 import { activeJobs } from '../backup/queue.ts';
-import { SampleCluster } from '../sample.ts';
 import { DataCluster, said } from '../snapshot/test-cluster.ts';
 import { vmWarnings } from '../warning/warnings.ts';
 
@@ -227,20 +226,6 @@ t.test('no disk becomes a share, and no share a disk', async (t) => {
   t.match(attach(share, '/other'), /cannot be the disk of a guest/);
   t.same([attach(share, '/persist'), attach(image, '/var')], ['ok', 'ok']);
   t.equal(lab.db.home, undefined);
-});
-
-t.test('the upgrade binds an existing VM whose modules have disks', async (t) => {
-  for (const disks of [0, 1]) {
-    const lab = new SampleCluster();
-    if (lab.state.cluster) lab.state.put({ ...lab.state.cluster, commandFormat: 7 });
-    lab.create('db', MODULE);
-    lab.assign('db');
-    const old = lab.state.vm('db');
-    if (old) lab.state.put({ ...old, status: { ...old.status, evaluated: { vcpu: 1, memoryMib: 512, disks } } });
-    lab.apply({ type: 'commandFormatRaise', format: 8 });
-    const { dataPlaces, home } = lab.state.vm('db') ?? {};
-    t.same([dataPlaces?.map(({ type }) => type), home?.host], disks === 0 ? [[], undefined] : [['unknown'], 'n1']);
-  }
 });
 
 t.test('a backup is partial, with a warning, until each place is a volume in it or is excluded', async (t) => {

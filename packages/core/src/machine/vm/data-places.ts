@@ -106,14 +106,3 @@ export function warnDroppedPlaces(tx: Transaction, before: Vm, { name, dataPlace
   const message = `its new build no longer uses ${dataPlacesText(dropped)}. That data stays on ${before.home?.host ?? 'its host'}`;
   tx.event(aboutVm(name), 'DataUnused', message, 'warning');
 }
-
-/** Fills in `dataPlaces` for the existing VMs, in the entry that raises the command format. */
-export function introducePlaces(tx: Transaction): void {
-  for (const vm of [...tx.state.vms()]) {
-    // During an update, the count of disks may be that of another spec.
-    const isUpdating = (vm.revision?.state ?? 'ready') !== 'ready' && (vm.status.evaluated?.disks ?? 0) > 0;
-    if (!hasOwnCode(vm.spec) && !isUpdating) continue;
-    const listed = { ...vm, dataPlaces: isUpdating ? [UNKNOWN_PLACE] : [...reportedPlaces(vm)] };
-    tx.put(withHomeOn(listed, tx.state.host((vm.assignment ?? vm.takenFrom)?.hostId)));
-  }
-}

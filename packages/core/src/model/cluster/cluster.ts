@@ -57,7 +57,7 @@ export type ClusterSettings = z.infer<typeof clusterSettingsSchema>;
 /** The settings that every cluster has. */
 export const DEFAULT_CLUSTER_SETTINGS: ClusterSettings = { voters: 3, replaceAfterSeconds: 60 };
 
-/** What `cluster init` chooses. An upgraded cluster lacks the later settings; each one says what holds then. */
+/** What `cluster init` chooses. Up to command format 8, an upgraded cluster lacks the later settings. */
 export const NEW_CLUSTER_SETTINGS = {
   ...DEFAULT_CLUSTER_SETTINGS,
   // Most guests are idle.
@@ -115,7 +115,7 @@ export const clusterSchema = z.strictObject({
   nextHostId: z.int().min(1),
   /** The ordinal that the next VM gets. Its vsock CID, MACs and tap names are derived from it. */
   nextVmOrdinal: z.int().min(1),
-  /** Bits that are flipped in every allocated MAC, so that clusters on one network differ. Absent before 0.3.0. */
+  /** Bits that are flipped in every allocated MAC, so that clusters on one network differ. 0 when absent. */
   macMask: z.int().min(0).max(0xff_ffff).optional(),
   /**
    * The command format in force: the version of the log's commands and of the rules that apply them. Every member

@@ -59,8 +59,8 @@ export const followSettingsSchema = z.strictObject({
   /** Set if it leaves all hosts alone. */
   skipsHosts: z.literal(true).optional(),
   /**
-   * What a failure rolls back: only what has `failed`, or `all` of the commit. It is absent in a follow from before
-   * command format 8, which rolls back everything.
+   * What a failure rolls back: only what has `failed`, or `all` of the commit. Up to command format 8 it may be
+   * absent, which means `all`.
    */
   rollback: z.enum(['failed', 'all']).optional(),
   /** The options of its rollouts. An absent one has the default of a rollout. */

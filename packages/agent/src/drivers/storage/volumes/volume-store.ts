@@ -188,7 +188,7 @@ export class VolumeStore {
   }
 
   /**
-   * Takes the directories of the pool and the volume back from the runners' user, to whom earlier builds gave them.
+   * Makes sure, before each use, that the runners' user cannot write to the directories of the pool and the volume.
    * Skips a read-only disk, where that user cannot change them either.
    */
   async #secureDirectories(pool: string, directory: string): Promise<void> {

@@ -1,0 +1,17 @@
+/** What a migration sees of the replicated state. A `Transaction` is one. */
+import type { Cluster } from '../model/cluster/cluster.ts';
+import type { Follow } from '../model/follow/follow.ts';
+import type { Host } from '../model/host/host.ts';
+import type { Vm } from '../model/vm/vm.ts';
+
+/** The objects of a state, and the way to replace one. A change ends the iterators. */
+export interface Records {
+  readonly state: {
+    readonly cluster: Cluster | undefined;
+    host(id: number | undefined): Host | undefined;
+    hosts(): Iterable<Host>;
+    vms(): Iterable<Vm>;
+    table(kind: 'follow'): { all(): Iterable<Follow> };
+  };
+  put(object: Cluster | Host | Vm | Follow): unknown;
+}
