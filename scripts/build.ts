@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { copyFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type BuildOptions, build } from 'esbuild';
+import { type BuildOptions, build, type Plugin } from 'esbuild';
 import { buildManual } from './manual/site.ts';
 import { bundlePage } from './page.ts';
 
@@ -24,6 +24,37 @@ const DAEMON: BuildOptions = {
   outExtension: { '.js': '.mjs' },
   banner: { js: BANNER },
 };
+/** Libraries that few verbs of n3xctl use. Each gets a file of its own, because every start reads all of the main file. */
+const LATE_LIBRARIES = /^(?:@grpc\/grpc-js|@peculiar\/x509|@scure\/base|protobufjs|reflect-metadata|tar-stream)$/;
+const COMMON: BuildOptions = {
+  bundle: true,
+  platform: 'node',
+  target: 'node20',
+  external: EXTERNAL,
+  // Keep names, for stack traces, and lines short enough to locate them.
+  minifyWhitespace: true,
+  minifySyntax: true,
+  lineLimit: 160,
+  legalComments: 'linked',
+  logLevel: 'warning',
+};
+const lateLibraries: Plugin = {
+  name: 'late libraries',
+  setup({ onResolve, onEnd, initialOptions: { outdir = '' } }) {
+    const importers = new Map<string, string>();
+    const fileOf = (name: string) => `${name.replace('@', '').replace('/', '-')}.cjs`;
+    onResolve({ filter: LATE_LIBRARIES }, ({ path, resolveDir }) => {
+      importers.set(path, resolveDir);
+      return { path: `./${fileOf(path)}`, external: true };
+    });
+    onEnd(async () => {
+      for (const [name, resolveDir] of importers) {
+        const stdin = { contents: `module.exports = require('${name}');`, resolveDir };
+        await build({ ...COMMON, stdin, format: 'cjs', outfile: join(outdir, fileOf(name)) });
+      }
+    });
+  },
+};
 /** n3xctl in one file, which starts faster. `compiled.mjs` runs it as a function. */
 const CLIENT: BuildOptions = {
   format: 'cjs',
@@ -32,6 +63,7 @@ const CLIENT: BuildOptions = {
   footer: { js: '})' },
   define: { 'import.meta.dirname': '__dirname' },
   supported: { 'dynamic-import': false },
+  plugins: [lateLibraries],
 };
 
 /** Code with only ASCII characters. */
@@ -59,16 +91,7 @@ for (const { folder, program, threads, options } of [
       in: join(source, path),
     })),
     outdir,
-    bundle: true,
-    platform: 'node',
-    target: 'node20',
-    external: EXTERNAL,
-    // Keep names, for stack traces, and lines short enough to locate them.
-    minifyWhitespace: true,
-    minifySyntax: true,
-    lineLimit: 160,
-    legalComments: 'linked',
-    logLevel: 'warning',
+    ...COMMON,
     ...options,
   });
   // V8 uses two bytes per character for a whole file if any character is beyond Latin-1. esbuild escapes such
