@@ -44,9 +44,9 @@ export default {
     }),
     rule(
       'core-is-pure',
-      'core takes inputs and returns outputs: no node: modules, and no package but two small pure ones.',
+      'core takes inputs and returns outputs: no node: modules, and no package but three small pure ones.',
       code('^packages/core/src/'),
-      { pathNot: '^packages/core/src/|node_modules/(zod|msgpackr)/' },
+      { pathNot: '^packages/core/src/|node_modules/(zod|msgpackr|@scure/base)/' },
     ),
     layer('base', [], 'base is the bottom.'),
     layer('raft', ['base'], 'raft knows nothing of what its entries mean.'),

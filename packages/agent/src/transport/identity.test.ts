@@ -1,5 +1,5 @@
 import { generateKeyPair, privateKeyToProtobuf } from '@libp2p/crypto/keys';
-import { keyToPeerId, peerIdToKey } from '@n3x/core/join/base58';
+import { keyToPeerId, peerIdToKey } from '@n3x/core/join/peer-id';
 import t from 'tap';
 import { createIdentity, identityFromBytes, identityToBytes } from './identity.ts';
 

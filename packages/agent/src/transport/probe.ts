@@ -8,7 +8,7 @@ import { connect } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { publicKeyFromRaw } from '@libp2p/crypto/keys';
 import type { Connection, Stream } from '@libp2p/interface';
-import { peerIdToKey } from '@n3x/core/join/base58';
+import { peerIdToKey } from '@n3x/core/join/peer-id';
 import { nameSchema } from '@n3x/core/model/names';
 import { z } from 'zod';
 import { createIdentity, type Identity } from './identity.ts';

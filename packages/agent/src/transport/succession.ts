@@ -1,6 +1,6 @@
 /** Proof that a key has replaced earlier ones: each former key has signed its successor. */
 import { publicKeyFromRaw } from '@libp2p/crypto/keys';
-import { peerIdToKey } from '@n3x/core/join/base58';
+import { peerIdToKey } from '@n3x/core/join/peer-id';
 import { z } from 'zod';
 import { createIdentity, type Identity } from './identity.ts';
 

@@ -1,8 +1,7 @@
 import * as fc from 'fast-check';
 import t from 'tap';
 import { N3xError } from '../base/errors.ts';
-import { keyToPeerId, peerIdToKey } from './base58.ts';
-import { fromBase64url, toBase64url } from './base64url.ts';
+import { keyToPeerId, peerIdToKey } from './peer-id.ts';
 import {
   encodeToken,
   type JoinToken,
@@ -122,16 +121,6 @@ t.test('what cannot be written is refused with a code', async (t) => {
   for (const value of bad) {
     t.throws(() => encodeToken(value), { name: N3xError.name, code: 'N3X_INVALID' });
   }
-});
-
-t.test('base64url is what the platform makes of it', async (t) => {
-  fc.assert(
-    fc.property(fc.uint8Array({ maxLength: 40 }), (value) => {
-      const text = Buffer.from(value).toString('base64url');
-      t.equal(toBase64url(value), text);
-      t.strictSame(fromBase64url(text), value);
-    }),
-  );
 });
 
 t.test('peer ids: key to text and back, and nothing else is taken for one', async (t) => {

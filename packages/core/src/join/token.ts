@@ -9,8 +9,8 @@
  */
 import { crc32 } from '../base/crc32.ts';
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
-import { keyToPeerId, PEER_KEY_BYTES, peerIdToKey } from './base58.ts';
 import { fromBase64url, toBase64url } from './base64url.ts';
+import { keyToPeerId, PEER_KEY_BYTES, peerIdToKey } from './peer-id.ts';
 
 /** An address of a cluster member, and the identity that must answer there. */
 export interface JoinAddress {
