@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { INDEX_FILE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
-import { tarHeader } from '@n3x/core/base/tar';
+import { TAR_BLOCK, writeTar } from '@n3x/serve/tar';
 import t from 'tap';
 import { scratch } from '../base/test-scratch.ts';
 import { readArchive, writeArchive } from './archive.ts';
@@ -59,9 +59,11 @@ t.test('archives of VMs', async (t) => {
   });
 
   await t.test('a text that is too long for its VM is refused before it is read', async (t) => {
+    const header = async (name: string, bytes: number) =>
+      (await buffer(writeTar([[name, Buffer.alloc(bytes)]], 0))).subarray(0, TAR_BLOCK);
     const pieces = archive.subarray(0, archive.indexOf(INDEX_FILE));
-    await t.rejects(read(Buffer.concat([pieces, tarHeader(INDEX_FILE, 1_000_000, 0)])), /too large/);
-    await t.rejects(read(Buffer.from(tarHeader(MANIFEST_FILE, WINDOW_BYTES, 0))), /too large/);
+    await t.rejects(read(Buffer.concat([pieces, await header(INDEX_FILE, 1_000_000)])), /too large/);
+    await t.rejects(read(await header(MANIFEST_FILE, WINDOW_BYTES)), /too large/);
   });
 
   await t.test('a VM without data comes back', async (t) => {

@@ -10,8 +10,8 @@ import { createHash } from 'node:crypto';
 import { INDEX_FILE, MANIFEST_BYTES_MAX, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
-import { readTarHeader, TAR_BLOCK, tarHeader, tarPadding } from '@n3x/core/base/tar';
 import { type Manifest, manifestSchema } from '@n3x/core/model/backup/backup-job';
+import { readTar, writeTar } from '@n3x/serve/tar';
 import { z } from 'zod';
 import { type Image, type Index, indexSchema, parsePieceName, piecesOf, sha256, WINDOW_BYTES } from './pieces.ts';
 
@@ -22,6 +22,7 @@ const LIST_BYTES_MAX = 256 * 1_048_576;
 /** The text that precedes the list of pieces in `whole.json`. */
 const LIST_START = '"pieces":{';
 const MIB = 1_048_576;
+const DAMAGES = { truncated: 'it ends too early', invalid: 'one of its files has no valid header' };
 
 /**
  * Recognises a `vm.json` in format 2. The formats differ only in their pieces, so only this module sees the real
@@ -34,29 +35,32 @@ export function manifestFile(manifest: Manifest, format: 1 | 2): Buffer {
   return Buffer.from(`${JSON.stringify({ ...manifest, format }, null, 2)}\n`);
 }
 
-/** Yields the tar stream of an export. `onRead` is called with the number of bytes of each read from a volume. */
-export async function* writeArchive(
+async function* exportedFiles(
   manifest: Manifest,
   images: readonly Image[],
   onRead: (bytes: number) => void,
-): AsyncGenerator<Uint8Array> {
-  const entry = (name: string, data: Buffer): Uint8Array[] =>
-    [tarHeader(name, data.length, manifest.atMs), data, new Uint8Array(tarPadding(data.length))].filter(
-      ({ length }) => length > 0,
-    );
+): AsyncGenerator<[string, Buffer]> {
   const manifestBytes = manifestFile(manifest, 1);
   const index: Index = { manifest: await sha256(manifestBytes), pieces: {} };
-  yield* entry(MANIFEST_FILE, manifestBytes);
+  yield [MANIFEST_FILE, manifestBytes];
   for (const [position, image] of images.entries()) {
     for await (const { name, length, data } of piecesOf({ ...image, changes: undefined }, position, {}, onRead)) {
       index.pieces[name] = length;
-      if (data !== undefined) yield* entry(name, data);
+      if (data !== undefined) yield [name, data];
     }
   }
   // An image may be a view of a running VM's disk. `confirm` rejects unless all reads have returned data of one moment.
   for (const { pooled } of images) await pooled.view?.confirm();
-  yield* entry(INDEX_FILE, Buffer.from(JSON.stringify(index)));
-  yield new Uint8Array(2 * TAR_BLOCK);
+  yield [INDEX_FILE, Buffer.from(JSON.stringify(index))];
+}
+
+/** Yields the tar stream of an export. `onRead` is called with the number of bytes of each read from a volume. */
+export function writeArchive(
+  manifest: Manifest,
+  images: readonly Image[],
+  onRead: (bytes: number) => void,
+): AsyncGenerator<Uint8Array> {
+  return writeTar(exportedFiles(manifest, images, onRead), manifest.atMs);
 }
 
 /** Returns the `N3X_CORRUPT` error for a damaged backup or file. `what` names it. */
@@ -99,33 +103,21 @@ export async function* filesIn(
   what: string,
   bytesMax: (name: string) => number,
 ): AsyncGenerator<[string, Buffer], never> {
-  const chunks = stream[Symbol.asyncIterator]();
-  let unread: Uint8Array = new Uint8Array(0);
   let reused = Buffer.alloc(0);
-  const take = async (bytes: number, isPiece = false): Promise<Buffer> => {
+  for await (const { name, type, bytes, content } of readTar(stream, (how) => damagedError(what, DAMAGES[how]))) {
+    if (bytes > bytesMax(name)) throw damagedError(what, 'one of its files is too large');
+    if (type !== 'file') continue;
+    const isPiece = name.startsWith('volumes/');
     if (isPiece && reused.length < bytes) reused = Buffer.allocUnsafe(bytes);
-    const taken = isPiece ? reused.subarray(0, bytes) : Buffer.allocUnsafe(bytes);
-    for (let at = 0; at < bytes; ) {
-      if (unread.length === 0) {
-        const next = await chunks.next();
-        if (next.done === true) throw damagedError(what, 'it ends too early');
-        unread = next.value;
-      }
-      const part = unread.subarray(0, bytes - at);
-      taken.set(part, at);
-      at += part.length;
-      unread = unread.subarray(part.length);
+    const data = isPiece ? reused.subarray(0, bytes) : Buffer.allocUnsafe(bytes);
+    let filled = 0;
+    for await (const chunk of content) {
+      data.set(chunk, filled);
+      filled += chunk.length;
     }
-    return taken;
-  };
-  for (;;) {
-    const header = readTarHeader(await take(TAR_BLOCK));
-    if (header === undefined) throw damagedError(what, 'one of its files has no valid header');
-    if (header.bytes > bytesMax(header.name)) throw damagedError(what, 'one of its files is too large');
-    const data = await take(header.bytes, header.name.startsWith('volumes/'));
-    await take(tarPadding(header.bytes));
-    if (header.isFile) yield [header.name, data];
+    yield [name, data];
   }
+  throw damagedError(what, DAMAGES.truncated);
 }
 
 /** The format of the backup with this `vm.json`. */

@@ -232,7 +232,7 @@ export class SecretDriver implements SecretPort {
     const path = await this.#queue.run('disks', async () => {
       const files = new Map<string, Buffer>();
       for (const secret of secrets) files.set(localName(secret.name), await this.open(secret));
-      return await this.#folders.disks.write(vm, secretsDisk(files), await findOwner());
+      return await this.#folders.disks.write(vm, await secretsDisk(files), await findOwner());
     });
     await this.#watcher.observe();
     return path;

@@ -8,8 +8,8 @@ import { pipeline } from 'node:stream/promises';
 import { IMPORT_UPGRADE, MANIFEST_BYTES_MAX, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { readTarHeader, TAR_BLOCK } from '@n3x/core/base/tar';
 import { type Manifest, manifestSchema } from '@n3x/core/model/backup/backup-job';
+import { firstTarEntry, TAR_BLOCK } from '@n3x/serve/tar';
 import type { Context } from '../../invocation/context.ts';
 import { jobLine } from '../../output/backup-text.ts';
 import { Interrupted } from '../../output/error-report.ts';
@@ -139,8 +139,9 @@ async function* chunksOf(context: Context, file: string): AsyncGenerator<Uint8Ar
 
 /** Reads `vm.json` without consuming it from the stream. Returns undefined if the file is not an n3x export. */
 async function peekManifest(reader: ByteReader, file: string): Promise<Manifest | undefined> {
-  const header = readTarHeader(await reader.peek(TAR_BLOCK));
-  if (header?.name !== MANIFEST_FILE || header.bytes > MANIFEST_BYTES_MAX) return undefined;
+  const header = await firstTarEntry(await reader.peek(TAR_BLOCK));
+  if (typeof header === 'string' || header.name !== MANIFEST_FILE || header.bytes > MANIFEST_BYTES_MAX)
+    return undefined;
   const headerAndManifest = await reader.peek(TAR_BLOCK + header.bytes);
   try {
     return manifestSchema.parse(JSON.parse(headerAndManifest.toString('utf8', TAR_BLOCK)));

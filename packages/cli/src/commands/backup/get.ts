@@ -95,8 +95,8 @@ async function copy(
   const tempCopy = join(tempDirectory, 'copy');
   try {
     const leftOut = isDirectory
-      ? await unpack(reader, tempCopy)
-      : await writeNew(reader, tempCopy, found.file).then(() => []);
+      ? await unpack(reader.pieces(), tempCopy)
+      : await writeNew(reader.pieces(found.file.bytes), tempCopy, found.file).then(() => []);
     // Read to the end: tar continues after a file that it cannot read, so the failure may come last.
     await reader.skip();
     await refuseExisting(to, flags, isDirectory);

@@ -6,16 +6,14 @@ import { chmod, link, lstat, lutimes, mkdir, open, readlink, symlink, utimes } f
 import { posix } from 'node:path';
 import type { GuestFile } from '@n3x/core/api/backup-content-routes';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
-import { TAR_TYPE, type TarEntry, tarPadding } from '@n3x/core/base/tar';
-import type { ByteReader } from '../import/byte-reader.ts';
-import { nextTarEntry } from '../import/tar-entries.ts';
+import { readTar, type TarEntry } from '@n3x/serve/tar';
 
 /** Mask for file modes. It removes the setuid, setgid and sticky bits. */
 const PERMISSIONS = 0o777;
-/** The tar types of character devices, block devices and pipes. */
-const SPECIAL_TYPES = ['3', '4', '6'];
+const SPECIAL_TYPES: readonly TarEntry['type'][] = ['character-device', 'block-device', 'fifo'];
 /** ntfs-3g shows a file that it cannot read as a link with this target. */
 const NTFS_PLACEHOLDER = 'unsupported reparse ';
+const DAMAGES = { truncated: 'ends too early', invalid: 'is not an archive' };
 
 type Attributes = Pick<GuestFile, 'bytes' | 'mode' | 'modifiedAtMs'>;
 
@@ -23,30 +21,26 @@ function damaged(how: string): N3xError {
   return new N3xError(ERROR_CODES.corrupt, `the download ${how}, so nothing is kept: try again, or use another backup`);
 }
 
-/** Creates a file from the next bytes. Zeros become holes. */
-export async function writeNew(reader: ByteReader, path: string | Buffer, attributes: Attributes): Promise<void> {
+/** Creates a file. Zeros become holes. */
+export async function writeNew(
+  content: AsyncIterable<Uint8Array>,
+  path: string | Buffer,
+  attributes: Attributes,
+): Promise<void> {
   const { bytes, mode, modifiedAtMs } = attributes;
   await using file = await open(path, 'wx', 0o600);
   let offset = 0;
-  for await (const piece of reader.pieces(bytes)) {
+  for await (const piece of content) {
     // A piece is all zeros if it starts with a zero and equals itself shifted by one byte.
     const isZeros = piece[0] === 0 && Buffer.compare(piece.subarray(1), piece.subarray(0, -1)) === 0;
     for (let written = 0; !isZeros && written < piece.length; )
       written += (await file.write(piece, written, piece.length - written, offset + written)).bytesWritten;
     offset += piece.length;
   }
-  if (offset < bytes) throw damaged('ends too early');
+  if (offset < bytes) throw damaged(DAMAGES.truncated);
   await file.truncate(bytes);
   await file.chmod(mode & PERMISSIONS);
   await file.utimes(new Date(), new Date(modifiedAtMs));
-}
-
-/** Reads the header of the next entry. Returns undefined at the end of the archive. */
-async function nextEntry(reader: ByteReader): Promise<TarEntry | undefined> {
-  const entry = await nextTarEntry(reader);
-  if (entry === 'truncated') throw damaged('ends too early');
-  if (entry === 'invalid') throw damaged('is not an archive');
-  return entry === 'end' ? undefined : entry;
 }
 
 /** Creates a hard link. A symbolic link is copied instead, because `link` would follow it on some systems. */
@@ -59,8 +53,8 @@ async function hardLink(from: Buffer, to: Buffer): Promise<void> {
  * Creates the directory `root` from an archive of `.`. The parent of `root` must be private. Returns notes about the
  * entries that were left out.
  */
-export async function unpack(reader: ByteReader, root: string): Promise<string[]> {
-  const directories = new Map<string, TarEntry>();
+export async function unpack(archive: AsyncIterable<Uint8Array>, root: string): Promise<string[]> {
+  const directories = new Map<string, Omit<Attributes, 'bytes'>>();
   const leftOut = new Set<string>();
   let placeholders = 0;
   // Returns the local path of an entry. Throws unless its name is plain and its directory has been unpacked before.
@@ -75,24 +69,22 @@ export async function unpack(reader: ByteReader, root: string): Promise<string[]
     if (!isPlain || !directories.has(posix.dirname(name))) throw damaged('has a file outside of its directory');
     return Buffer.concat([Buffer.from(root), Buffer.from(name.slice(1), 'latin1')]);
   };
-  for (let entry = await nextEntry(reader); entry !== undefined; entry = await nextEntry(reader)) {
-    const { type, target, bytes } = entry;
+  for await (const entry of readTar(archive, (how) => damaged(DAMAGES[how]))) {
+    const { type, target, mode, modifiedAtMs } = entry;
     const name = entry.path.replace(/\/$/, '');
     const path = safePathOf(name);
-    if (type === TAR_TYPE.directory) {
+    if (type === 'directory') {
       await mkdir(path, 0o700);
-      directories.set(name, entry);
-    } else if (type === TAR_TYPE.file) {
-      await writeNew(reader, path, entry);
-      await reader.skip(tarPadding(bytes));
-    } else if (SPECIAL_TYPES.includes(type) || (type === TAR_TYPE.hardLink && leftOut.has(target))) leftOut.add(name);
-    else if (type === TAR_TYPE.link && target.startsWith(NTFS_PLACEHOLDER)) {
+      directories.set(name, { mode, modifiedAtMs });
+    } else if (type === 'file') await writeNew(entry.content, path, entry);
+    else if (SPECIAL_TYPES.includes(type) || (type === 'link' && leftOut.has(target))) leftOut.add(name);
+    else if (type === 'symlink' && target.startsWith(NTFS_PLACEHOLDER)) {
       leftOut.add(name);
       placeholders += 1;
-    } else if (type === TAR_TYPE.link) {
+    } else if (type === 'symlink') {
       await symlink(Buffer.from(target, 'latin1'), path);
-      await lutimes(path, new Date(), new Date(entry.modifiedAtMs));
-    } else if (type === TAR_TYPE.hardLink) await hardLink(safePathOf(target), path);
+      await lutimes(path, new Date(), new Date(modifiedAtMs));
+    } else if (type === 'link') await hardLink(safePathOf(target), path);
     else throw damaged('has an unknown kind of file');
   }
   if (!directories.has('.')) throw damaged('is not a directory');

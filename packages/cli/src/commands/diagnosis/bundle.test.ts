@@ -17,7 +17,7 @@ t.test('a bundle leaves out its largest files, and says so', async (t) => {
 
 t.test('tar reads a long path', async (t) => {
   const path = `${'v'.repeat(200)}/build.log`;
-  const input = archive('top', new Map([[path, Buffer.from('text')]]));
+  const input = await archive('top', new Map([[path, Buffer.from('text')]]));
   t.equal(execFileSync('tar', ['-xzOf', '-', `top/${path}`], { input, encoding: 'utf8' }), 'text');
 });
 

@@ -84,7 +84,7 @@ export async function support(context: Context, [file = '']: readonly string[], 
       : await gather(context, daemon, logs, isDryRun ? 0 : intervalMs);
   const { manifest, files } = await makeBundle(gathered, env, flags.anonymous === true);
   if (!context.structured && !context.quiet) context.write(contentsText(manifest));
-  const bytes = archive('n3x-support', files);
+  const bytes = await archive('n3x-support', files);
   interrupted.throwIfAborted();
   if (!isDryRun) await write(path, bytes, flags);
   const outcomeText = isDryRun

@@ -1,11 +1,11 @@
 /** Reads the file of `incus export` in one pass, and unpacks nothing to disk. The root disk follows the VM's other files. */
 import { join } from 'node:path';
-import { TAR_TYPE, type TarEntry, tarPadding } from '@n3x/core/base/tar';
+import { buffer } from 'node:stream/consumers';
+import { readTar, type TarEntry } from '@n3x/serve/tar';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { ByteReader } from './byte-reader.ts';
 import { containerError, type ForeignVm, MIB } from './foreign-vm.ts';
 import { readIncus } from './incus.ts';
-import { nextTarEntry } from './tar-entries.ts';
 
 const VM_DIRECTORY = 'backup/virtual-machine';
 const INDEX = 'backup/index.yaml';
@@ -27,20 +27,15 @@ function truncatedError(): UsageError {
   return new UsageError('the export ends before the end of its disk: copy it again, or repeat `incus export`');
 }
 
-async function nextEntry(reader: ByteReader): Promise<TarEntry> {
-  const entry = await nextTarEntry(reader);
-  if (typeof entry === 'string') throw truncatedError();
-  return entry;
+async function nextEntry(entries: AsyncIterator<TarEntry, void>): Promise<TarEntry> {
+  const next = await entries.next();
+  if (next.done === true) throw truncatedError();
+  return next.value;
 }
 
 /** Yields the root disk's data, and then reads the archive to its end. Throws `UsageError` if the disk is truncated. */
-async function* diskPieces(reader: ByteReader, bytes: number): AsyncGenerator<Uint8Array> {
-  let left = bytes;
-  for await (const piece of reader.pieces(bytes)) {
-    left -= piece.length;
-    yield piece;
-  }
-  if (left > 0) throw truncatedError();
+async function* diskPieces(reader: ByteReader, disk: TarEntry): AsyncGenerator<Uint8Array> {
+  yield* disk.content;
   // Read to the end, so that the decompressor verifies its checksum.
   await reader.skip();
 }
@@ -60,14 +55,13 @@ export async function readExport(reader: ByteReader): Promise<{ vm: ForeignVm; p
   // qemu.nvram holds the UEFI variables. It may be a link to another file in the same directory.
   const nvram = join(VM_DIRECTORY, 'qemu.nvram');
   let variablesPath = nvram;
-  let entry = await nextEntry(reader);
-  for (; entry.name !== `${VM_DIRECTORY}.img` || !entry.isFile; entry = await nextEntry(reader)) {
-    const { name, bytes, isFile, type } = entry;
-    if (name === nvram && type === TAR_TYPE.link) variablesPath = join(VM_DIRECTORY, entry.target.replace(/.*\//, ''));
-    const isWanted = isFile && (name === INDEX || name === BACKUP || STATE_FILE.test(name));
-    if (isWanted && bytes <= FILE_BYTES_MAX && files.size < FILES_MAX) files.set(name, await reader.take(bytes));
-    else await reader.skip(bytes);
-    await reader.skip(tarPadding(bytes));
+  const entries = readTar(reader.pieces(), truncatedError);
+  let entry = await nextEntry(entries);
+  for (; entry.name !== `${VM_DIRECTORY}.img` || entry.type !== 'file'; entry = await nextEntry(entries)) {
+    const { name, bytes, type } = entry;
+    if (name === nvram && type === 'symlink') variablesPath = join(VM_DIRECTORY, entry.target.replace(/.*\//, ''));
+    const isWanted = type === 'file' && (name === INDEX || name === BACKUP || STATE_FILE.test(name));
+    if (isWanted && bytes <= FILE_BYTES_MAX && files.size < FILES_MAX) files.set(name, await buffer(entry.content));
     if (name === INDEX) checkIndex(String(files.get(name)));
   }
   const variables = files.get(variablesPath);
@@ -77,6 +71,6 @@ export async function readExport(reader: ByteReader): Promise<{ vm: ForeignVm; p
   const text = /^config:/m.test(index) ? index : files.get(BACKUP)?.toString();
   if (text === undefined)
     throw new UsageError(`it has no configuration before its disk: unpack it, and import ${BACKUP}`);
-  const disk = { path: join(VM_DIRECTORY, 'root.img'), bytes: entry.bytes, pieces: diskPieces(reader, entry.bytes) };
+  const disk = { path: join(VM_DIRECTORY, 'root.img'), bytes: entry.bytes, pieces: diskPieces(reader, entry) };
   return { vm: readIncus(text, VM_DIRECTORY), packed: { files, disk } };
 }

@@ -3,8 +3,8 @@ import { dirname } from 'node:path';
 import { Readable } from 'node:stream';
 import { createGunzip, createZstdDecompress } from 'node:zlib';
 import { describeError, N3xError } from '@n3x/core/base/errors';
-import { readTarHeader, TAR_BLOCK } from '@n3x/core/base/tar';
 import { decodeLoosely } from '@n3x/core/base/text-file';
+import { firstTarEntry, TAR_HEAD_BYTES } from '@n3x/serve/tar';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { MANAGERS } from '../../sdk/requests/choices.ts';
 import { printable } from '../../sdk/texts/printable.ts';
@@ -73,11 +73,12 @@ function detectManager(text: string): Manager | undefined {
  * must not contradict it.
  */
 async function read(reader: ByteReader, file: string, asked: Manager | undefined): Promise<Original> {
-  const head = await reader.peek(TAR_BLOCK);
+  const head = await reader.peek(TAR_HEAD_BYTES);
   const [, unsupportedMessage] = UNSUPPORTED.find(([magic]) => head.toString('latin1').startsWith(magic)) ?? [];
   if (unsupportedMessage !== undefined) throw new UsageError(unsupportedMessage);
   // The archive of `incus export` is a tar file whose entries are under `backup/`.
-  const isExport = readTarHeader(head)?.name.startsWith('backup/') === true;
+  const first = await firstTarEntry(head);
+  const isExport = typeof first === 'object' && first.name.startsWith('backup/');
   const bytes = await reader.take(isExport ? 0 : TEXT_BYTES_MAX);
   const text = decodeLoosely(bytes);
   if (!isExport && text.trim() === '') throw new UsageError('it is empty');

@@ -1,5 +1,8 @@
 /** Made-up files of other managers, for tests. */
-import { tarHeader, tarPadding } from '@n3x/core/base/tar';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
 
 /** The uuid and the first MAC in all of them. */
 export const UUID = '0d5c1f6e-7a42-4b1d-9c33-5e8f2a6b7c90';
@@ -67,22 +70,7 @@ devices:
   vtpm: {type: tpm}
 `;
 
-function entry(name: string, content: Buffer, type = '0', size = content.length): Buffer {
-  return Buffer.concat([
-    tarHeader(`backup/${name}`, size, 0, { type }),
-    content,
-    Buffer.alloc(tarPadding(content.length)),
-  ]);
-}
-
-function link(name: string, target: string): Buffer {
-  const header = entry(name, Buffer.alloc(0), '2').fill(' ', 148, 156);
-  header.write(target, 157);
-  header.write(header.reduce((sum, byte) => sum + byte, 0).toString(8), 148);
-  return header;
-}
-
-/** An export of {@link INCUS}. The size of its disk is in a record of pax, as for a large one. */
+/** An export of {@link INCUS}. */
 export function incusExport(
   disk: Buffer,
   variables: Buffer,
@@ -91,17 +79,27 @@ export function incusExport(
   store = 'OVMF_VARS.4MB.ms.fd',
 ): Buffer {
   const instance = `name: wiki\ntype: virtual-machine\n${INCUS}`.replace(/^/gm, '    ');
-  const record = ` size=${disk.length}\n`;
-  return Buffer.concat([
-    entry('index.yaml', Buffer.from(`${index}config:\n  container:\n${instance}`)),
-    entry('virtual-machine-snapshots/old.img', Buffer.alloc(700, 1)),
-    entry(`virtual-machine/${store}`, variables),
-    link('virtual-machine/qemu.nvram', store),
-    entry('virtual-machine/tpm.vtpm/tpm2-00.permall', tpm),
-    entry('PaxHeaders.0/virtual-machine.img', Buffer.from(`${record.length + 2}${record}`), 'x'),
-    entry('virtual-machine.img', disk, '0', 0),
-    Buffer.alloc(1024),
-  ]);
+  const entries = Object.entries({
+    'backup/index.yaml': Buffer.from(`${index}config:\n  container:\n${instance}`),
+    'backup/virtual-machine-snapshots/old.img': Buffer.alloc(700, 1),
+    [`backup/virtual-machine/${store}`]: variables,
+    'backup/virtual-machine/qemu.nvram': { linkTo: store },
+    'backup/virtual-machine/tpm.vtpm/tpm2-00.permall': tpm,
+    'backup/virtual-machine.img': disk,
+  });
+  const cwd = mkdtempSync(join(tmpdir(), 'n3x-export-'));
+  try {
+    for (const [name, content] of entries) {
+      const path = join(cwd, name);
+      mkdirSync(dirname(path), { recursive: true });
+      if (Buffer.isBuffer(content)) writeFileSync(path, content);
+      else symlinkSync(content.linkTo, path);
+    }
+    const args = ['-c', '--format=pax', '--blocking-factor=1', ...entries.map(([name]) => name)];
+    return execFileSync('tar', args, { cwd, maxBuffer: Number.POSITIVE_INFINITY });
+  } finally {
+    rmSync(cwd, { recursive: true });
+  }
 }
 
 /** The header of a store of UEFI variables, and nothing in it. */
