@@ -1,5 +1,5 @@
-/** Deletes single files on a REST or S3 server. Source of the signature: AWS Signature Version 4. */
-import { createHash, createHmac } from 'node:crypto';
+/** Deletes single files on a REST or S3 server. */
+import type { OutgoingHttpHeaders } from 'node:http';
 import { posix } from 'node:path';
 import { describeError } from '@n3x/core/base/errors';
 import { readFile } from '../base/disk.ts';
@@ -27,7 +27,7 @@ interface Answer {
 }
 
 /** Sends DELETE with the certificates and the proxy that restic would use. */
-async function sendDelete(context: RepositoryContext, url: URL, headers: Record<string, string> = {}): Promise<Answer> {
+async function sendDelete(context: RepositoryContext, url: URL, headers: OutgoingHttpHeaders = {}): Promise<Answer> {
   const { target, host } = context;
   const { caFile } = target.settings;
   const signal = AbortSignal.any([context.signal, AbortSignal.timeout(REQUEST_MS)]);
@@ -70,31 +70,20 @@ export function restFiles(context: RepositoryContext): RepositoryFiles {
   return { remove: remover(context, send), isAppendOnly: async () => (await send(NO_SNAPSHOT)).status === 403 };
 }
 
-function sha256(text: string): string {
-  return createHash('sha256').update(text).digest('hex');
-}
-
 /** The headers that sign a DELETE. */
-function signedHeaders({ host, pathname }: URL, region: string, env: NodeJS.ProcessEnv): Record<string, string> {
-  const time = new Date().toISOString().replace(/[-:]|\.\d+/g, '');
-  const token = env['AWS_SESSION_TOKEN'];
-  // The signature needs the headers sorted by name.
-  const headers = {
-    host,
-    'x-amz-content-sha256': sha256(''),
-    'x-amz-date': time,
-    ...(token ? { 'x-amz-security-token': token } : {}),
-  };
-  const names = Object.keys(headers).join(';');
-  const lines = Object.entries(headers).map(([name, value]) => `${name}:${value}`);
-  const request = ['DELETE', pathname, '', ...lines, '', names, sha256('')].join('\n');
-  const scope = [time.slice(0, 8), region, 's3', 'aws4_request'];
-  const text = ['AWS4-HMAC-SHA256', time, scope.join('/'), sha256(request)].join('\n');
-  let key = Buffer.from(`AWS4${env['AWS_SECRET_ACCESS_KEY']}`);
-  for (const part of [...scope, text]) key = createHmac('sha256', key).update(part).digest();
-  const credential = [env['AWS_ACCESS_KEY_ID'], ...scope].join('/');
-  const authorization = `AWS4-HMAC-SHA256 Credential=${credential}, SignedHeaders=${names}, Signature=${key.toString('hex')}`;
-  return { ...headers, authorization };
+async function signedHeaders(url: URL, region: string, env: NodeJS.ProcessEnv): Promise<OutgoingHttpHeaders> {
+  const { default: aws4 } = await import('aws4');
+  // aws4 would sign a plus as a space.
+  const path = url.pathname.replaceAll('+', '%2B');
+  const { headers = {} } = aws4.sign(
+    { method: 'DELETE', host: url.host, path, service: 's3', region },
+    {
+      accessKeyId: env['AWS_ACCESS_KEY_ID'] ?? '',
+      secretAccessKey: env['AWS_SECRET_ACCESS_KEY'] ?? '',
+      sessionToken: env['AWS_SESSION_TOKEN'] ?? '',
+    },
+  );
+  return headers;
 }
 
 /** The objects in a bucket. */
@@ -104,10 +93,10 @@ export function s3Files(context: RepositoryContext): RepositoryFiles {
     /^s3:(https?:\/\/)?([^/]+)(.*)$/.exec(context.target.settings.repository) ?? [];
   // restic decodes the path only in a URL.
   const root = scheme === undefined ? path.replaceAll('%', '%25') : path;
-  const sendTo = (region: string, name: string) => {
+  const sendTo = async (region: string, name: string) => {
     const host = AMAZON.test(server) ? `s3.${region}.amazonaws.com` : server;
     const url = new URL(`${scheme ?? 'https://'}${host}${posix.join(root, name)}`);
-    return sendDelete(context, url, signedHeaders(url, region, env));
+    return await sendDelete(context, url, await signedHeaders(url, region, env));
   };
   const send = async (name: string): Promise<Answer> => {
     const region = env['AWS_DEFAULT_REGION'] || 'us-east-1';

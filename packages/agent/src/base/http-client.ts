@@ -1,5 +1,5 @@
 /** Sends HTTP requests to servers that users name, with the host's certificate authorities (CAs) and its proxy. */
-import http, { type IncomingMessage } from 'node:http';
+import http, { type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import https from 'node:https';
 import type { LookupFunction } from 'node:net';
 import tls from 'node:tls';
@@ -28,7 +28,7 @@ export class UntrustedServer extends Error {}
 /** One request. */
 export interface OutgoingRequest {
   readonly method: 'GET' | 'POST' | 'DELETE';
-  readonly headers: Readonly<Record<string, string>>;
+  readonly headers: Readonly<OutgoingHttpHeaders>;
   readonly body?: string;
   /** The only CAs to trust, in PEM. */
   readonly ca: string | undefined;
