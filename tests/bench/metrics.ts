@@ -1,7 +1,6 @@
 /**
  * What a scrape costs the event loop of a leader with 200 VMs, in CPU time of its thread. The state is simulated. The usage
  * comes from the kernel, for 200 real processes. Each has a runner with a tap.
- * prom-client writes the same series of VMs.
  */
 import { spawn } from 'node:child_process';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -12,8 +11,6 @@ import { UsageMeter } from '@n3x/agent/drivers/usage/usage-meter';
 import { EVERYTHING } from '@n3x/agent/observe/metrics/scope';
 import { assert } from '@n3x/core/base/assert';
 import { SIMULATED_FACTS, SIMULATED_SETTINGS } from '@n3x/sim/world/host-facts';
-import { Gauge, Registry } from 'prom-client';
-import { seriesIn } from '../monitoring/shipped.ts';
 import { MeteredWorld } from '../monitoring/simulated.ts';
 import type { Figure } from './figure.ts';
 import { median, round } from './statistics.ts';
@@ -73,27 +70,6 @@ async function measure(
   ];
 }
 
-/** A registry that collects these series anew for each scrape. */
-function peerOf(text: string): Registry {
-  const registry = new Registry();
-  for (const [name, all] of Map.groupBy(seriesIn(text), ([series]) => series.split('{')[0] ?? '')) {
-    const rows = all.map(([series, value]) => {
-      return { value, labels: Object.fromEntries([...series.matchAll(/(\w+)="(.*?)"/g)].map((one) => one.slice(1))) };
-    });
-    new Gauge({
-      name,
-      help: name,
-      labelNames: Object.keys(rows[0]?.labels),
-      registers: [registry],
-      collect() {
-        this.reset();
-        for (const { labels, value } of rows) this.set(labels, value);
-      },
-    });
-  }
-  return registry;
-}
-
 function enlarge(cluster: MeteredWorld, name: string, vcpu: number): void {
   const settings = { ...SIMULATED_SETTINGS, capacity: { vcpu } };
   cluster.host(name).input({ type: 'hostInfo', addresses: [`/memory/${name}`], settings, facts: SIMULATED_FACTS });
@@ -139,13 +115,7 @@ export async function benchMetrics(): Promise<Figure[]> {
     const write = () => sampled.text({ ...EVERYTHING, host: false });
     const text = String(await write());
     assert(text.match(/^n3x_vm_memory_bytes/gm)?.length === VMS, 'all VMs are measured');
-    const peer = peerOf(text);
-    const ours = await measure('writing the metrics of the VMs', write, () => sleep(20));
-    const theirs = await measure(
-      'the same with the library prom-client',
-      async () => Buffer.from(await peer.metrics()),
-      () => sleep(20),
-    );
+    const writing = await measure('writing the metrics of the VMs', write, () => sleep(20));
     const change = (): Promise<void> => {
       cluster.send({ type: 'vmRestart', name: 'web-0' });
       cluster.run(15);
@@ -164,9 +134,7 @@ export async function benchMetrics(): Promise<Figure[]> {
     const scrape = async () =>
       assert((await whole.text(EVERYTHING)).includes('n3x_vm_memory_bytes'), 'it has the usage');
     return [
-      ...ours,
-      ...theirs,
-      { name: 'prom-client / n3x', value: round(theirs[0].value / ours[0].value), unit: 'x' },
+      ...writing,
       ...(await measure('whole scrape', scrape, () => sleep(PAUSE_MS))),
       ...(await measure('a scrape after a change, which needs a new failover forecast', scrape, change)),
       ...(await measure('a first scrape, which opens the files of all VMs', scrape, forget)),

@@ -201,7 +201,7 @@ export const SECTIONS = {
     title: 'Metrics',
     about:
       "Scrapes of a leader with 200 VMs, in processor time of n3xd's main thread. A hold-up is one stretch in which n3xd does nothing else. Medians of 15.",
-    hidden: /n3xd, median|, (with|and) |^prom-client/,
+    hidden: /n3xd, median|, (with|and) /,
   },
   recorder: {
     title: 'Recorder of the usage history',

@@ -7,7 +7,7 @@ import { exec } from '../../base/exec.ts';
 import type { Pool } from '../../drivers/storage/pools/pool.ts';
 import type { VmSample } from '../../drivers/usage/counters.ts';
 import { readCoverage } from '../forecast/reader.ts';
-import { type Families, renderMetrics, type Series } from './exposition.ts';
+import type { Families, Series } from './exposition.ts';
 import { clusterFigures, hostFigures, isLeaderWithQuorum, type MeteredMember, vmFigures } from './figures.ts';
 import { Histogram } from './histogram.ts';
 import { Measurement } from './measurement.ts';
@@ -110,6 +110,7 @@ export class Exporter implements HostMetrics {
   }
 
   async text(scope: Scope): Promise<Buffer> {
+    const { renderMetrics } = await import('./exposition.ts');
     const host = this.#host();
     const parts = await Promise.all([
       scope.host ? this.#hostMetrics(host) : [],
