@@ -35,17 +35,34 @@ function chain(from: ReadonlyMap<string, string>, input: string): string {
   return via === '' ? input : `${input}, imported by ${chain(from, via)}`;
 }
 
+/** The libraries for plumbing that few commands and few hosts use. */
+const LATE_LIBRARY =
+  /node_modules\/(@grpc|@opentelemetry|@peculiar|aws4|prom-client|protobufjs|reflect-metadata|tar-stream)\//;
+
 const SHORT = [
   'main',
   ...['general/version', 'vm/list', 'vm/show', 'vm/power', 'vm/create', 'host/list'].map((verb) => `commands/${verb}`),
 ];
 
 for (const name of SHORT) {
-  t.test(`${name} loads no schemas and no MessagePack`, async (t) => {
+  t.test(`${name} loads no schemas, no MessagePack and no plumbing`, async (t) => {
     const from = await loadedWith(`${name}.ts`);
     t.ok(from.size > 1, 'it was followed');
     t.same(
-      [...from.keys()].filter((input) => /\/(zod|msgpackr)\/index\.js$/.test(input)).map((input) => chain(from, input)),
+      [...from.keys()]
+        .filter((input) => /\/(zod|msgpackr|@scure\/base)\/index\.js$/.test(input) || LATE_LIBRARY.test(input))
+        .map((input) => chain(from, input)),
+      [],
+    );
+  });
+}
+
+for (const name of ['main', 'api/remote/listeners']) {
+  t.test(`${name} of n3xd loads libraries for plumbing only when it uses them`, async (t) => {
+    const from = await loadedWith(`../../agent/src/${name}.ts`);
+    t.ok(from.size > 1, 'it was followed');
+    t.same(
+      [...from.keys()].filter((input) => LATE_LIBRARY.test(input)).map((input) => chain(from, input)),
       [],
     );
   });
@@ -54,7 +71,7 @@ for (const name of SHORT) {
 t.test('n3xd loads the code for devices and for the web page only when it needs it', async (t) => {
   const from = await loadedWith('../../agent/src/daemon/daemon.ts');
   const later =
-    /drivers\/devices\/(?!vm-devices)|packages\/serve\/(?!src\/(certificate|plain-address))|api\/web-page|api\/remote\/listeners|boot\/plug/;
+    /drivers\/devices\/(?!vm-devices)|packages\/serve\/(?!src\/(certificate|plain-address|tar))|api\/web-page|api\/remote\/listeners|boot\/plug/;
   t.ok(from.size > 1, 'it was followed');
   t.same(
     [...from.keys()].filter((input) => later.test(input)).map((input) => chain(from, input)),

@@ -12,8 +12,8 @@ const METHODS: Record<string, Method> = {
   ValidateResourceConfig: nothing,
   GetProviderSchema: () => SCHEMA,
   // Both answer with the state that tofu has proposed.
-  PlanResourceChange: (request) => ({ 1: request.bytes(3) }),
-  ApplyResourceChange: (request) => ({ 1: request.bytes(3) }),
+  PlanResourceChange: (request) => ({ state: request.planned }),
+  ApplyResourceChange: (request) => ({ state: request.planned }),
 };
 
 /** The program that tofu starts in the place of n3xctl. It passes the handshake on. */

@@ -25,6 +25,18 @@ t.test('n3xctl comes with compiled code that this Node takes', async (t) => {
   t.equal(script.cachedDataRejected, false);
 });
 
+t.test('n3xctl has its large libraries in files of their own', async (t) => {
+  const dist = join(ROOT, 'packages/cli/dist');
+  for (const [mark, file] of Object.entries({
+    'grpc-accept-encoding': 'grpc-grpc-js.cjs',
+    X509CrlGenerator: 'peculiar-x509.cjs',
+    'gnu-long-link-path': 'tar-stream.cjs',
+  })) {
+    const having = globSync('*.cjs', { cwd: dist }).filter((name) => readFileSync(join(dist, name)).includes(mark));
+    t.same(having, [file]);
+  }
+});
+
 t.test('n3xd starts without the server of the web page', async (t) => {
   const dist = join(ROOT, 'packages/agent/dist');
   const read = (name: string) => readFileSync(join(dist, name), 'utf8');

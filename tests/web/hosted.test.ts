@@ -117,11 +117,15 @@ t.test('a host serves the page', async (t) => {
   await t.test('the certificate changes only with its key or names', async (t) => {
     const { directory } = lab.two;
     const [first, next] = await openTlsKeys(directory);
-    const kept = async (names: string[], key = first) =>
-      (await keepCertificate(directory, ownCredentials([key, next], names))).cert;
+    const kept = async (names: string[], key = first, isExact = true) => {
+      const { cert } = await ownCredentials(directory, [key, next], { names, isExact });
+      await keepCertificate(directory, cert);
+      return cert;
+    };
     await writeFile(join(directory, CERTIFICATE_FILE), 'damaged');
     const before = await kept(['a', 'b']);
     t.equal(await kept(['b', 'a']), before);
+    t.equal(await kept(['a'], first, false), before, 'a host that starts knows only some of its names');
     t.equal(new Set([before, await kept(['a']), await kept(['a'], next)]).size, 3);
   });
 });

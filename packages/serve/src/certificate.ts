@@ -1,72 +1,24 @@
 /**
- * Writes the two X.509 certificates (RFC 5280) of a P-256 key, because Node can only read certificates.
+ * Makes the two X.509 certificates (RFC 5280) of a P-256 key, because Node can only read certificates. The library for
+ * that is large, so it loads with the first certificate.
  *
  * The anchor is the self-signed CA certificate. It has no addresses, so a saved copy never gets out of date. The
  * server's certificate has the current names, and the anchor is its issuer. Neither expires.
  */
-import { createHash, createPublicKey, type KeyObject, randomBytes, sign, X509Certificate } from 'node:crypto';
-import { addressBytes, plainAddress } from './plain-address.ts';
+import { createHash, createPublicKey, type KeyObject, subtle, X509Certificate } from 'node:crypto';
+import type { Extension } from '@peculiar/x509';
+import { plainAddress } from './plain-address.ts';
 
-/** Tags of DER (X.690), and of the fields of a certificate. */
-const TAG = {
-  boolean: 0x01,
-  integer: 0x02,
-  bits: 0x03,
-  octets: 0x04,
-  oid: 0x06,
-  text: 0x0c,
-  sequence: 0x30,
-  set: 0x31,
-  utcTime: 0x17,
-  time: 0x18,
-  version: 0xa0,
-  extensions: 0xa3,
-  keyId: 0x80,
-  dnsName: 0x82,
-  ipAddress: 0x87,
-};
-/** Object identifiers, encoded. */
-const OID = {
-  ecdsaWithSha256: '2a8648ce3d040302',
-  commonName: '550403',
-  subjectKeyId: '551d0e',
-  keyUsage: '551d0f',
-  subjectAltName: '551d11',
-  basicConstraints: '551d13',
-  authorityKeyId: '551d23',
-  extendedKeyUsage: '551d25',
-  serverAuth: '2b06010505070301',
-};
+const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+/** The end date that means "does not expire" (RFC 5280, 4.1.2.5). */
+const NEVER = '9999-12-31T23:59:59Z';
 
-/** Encodes one DER value of less than 64 KiB. */
-function der(tag: keyof typeof TAG, ...parts: Buffer[]): Buffer {
-  const content = Buffer.concat(parts);
-  const size = content.length;
-  const longLength = size < 0x100 ? [0x81, size] : [0x82, size >> 8, size & 0xff];
-  return Buffer.concat([Buffer.of(TAG[tag], ...(size < 0x80 ? [size] : longLength)), content]);
+async function loadLibrary() {
+  await import('reflect-metadata');
+  return (await import('@peculiar/x509')).default;
 }
 
-const TRUE = der('boolean', Buffer.of(0xff));
-/** Key usages. The first byte counts the unused bits. */
-const SIGNS_DATA = der('bits', Buffer.of(7, 0x80));
-const SIGNS_CERTIFICATES = der('bits', Buffer.of(2, 0x04));
-/** The validity period. Its end date means "does not expire" (RFC 5280, 4.1.2.5). */
-const VALID_FOREVER = der(
-  'sequence',
-  der('utcTime', Buffer.from('700101000000Z')),
-  der('time', Buffer.from('99991231235959Z')),
-);
-
-function oid(name: keyof typeof OID): Buffer {
-  return der('oid', Buffer.from(OID[name], 'hex'));
-}
-
-function extension(name: keyof typeof OID, value: Buffer): Buffer {
-  const critical = name === 'basicConstraints' || name === 'keyUsage' ? [TRUE] : [];
-  return der('sequence', oid(name), ...critical, der('octets', value));
-}
-
-function publicPart(key: KeyObject): Buffer {
+function publicPart(key: KeyObject): Buffer<ArrayBuffer> {
   return createPublicKey(key).export({ type: 'spki', format: 'der' });
 }
 
@@ -75,59 +27,50 @@ export function pinOf(key: KeyObject): string {
   return createHash('sha256').update(publicPart(key)).digest('base64');
 }
 
-function idOf(key: KeyObject): Buffer {
-  return Buffer.from(pinOf(key), 'base64').subarray(0, 16);
+function idOf(key: KeyObject): string {
+  return Buffer.from(pinOf(key), 'base64').toString('hex', 0, 16);
 }
 
-/**
- * Encodes the distinguished name of a certificate. Clients find an issuer by its name, so the name includes the key's
- * id.
- */
-function nameOf(key: KeyObject, use: 'anchor' | 'server'): Buffer {
-  const text = Buffer.from(`n3x ${use} ${idOf(key).toString('hex')}`);
-  return der('sequence', der('set', der('sequence', oid('commonName'), der('text', text))));
-}
-
-function certificate(key: KeyObject, use: 'anchor' | 'server', extensions: readonly Buffer[]): string {
-  const algorithm = der('sequence', oid('ecdsaWithSha256'));
-  const forServers = extension('extendedKeyUsage', der('sequence', oid('serverAuth')));
-  // The signed part: version 3 (encoded as 2), serial number, algorithm, issuer, validity, subject, public key and
-  // extensions.
-  const content = der(
-    'sequence',
-    der('version', der('integer', Buffer.of(2))),
-    // The first byte keeps the serial number positive.
-    der('integer', Buffer.of(1), randomBytes(15)),
-    algorithm,
-    nameOf(key, 'anchor'),
-    VALID_FOREVER,
-    nameOf(key, use),
-    publicPart(key),
-    der('extensions', der('sequence', ...extensions, forServers)),
-  );
-  const signature = der('bits', Buffer.of(0), sign('sha256', content, key));
-  return new X509Certificate(der('sequence', content, algorithm, signature)).toString();
+async function certificate(key: KeyObject, use: 'anchor' | 'server', extensions: Extension[]): Promise<string> {
+  const x509 = await loadLibrary();
+  // Clients find an issuer by the bytes of its name. So the name includes the key's id, and has the same type of string
+  // as in the anchors that clients have saved.
+  const nameOf = (whose: typeof use) => new x509.Name([{ CN: [{ utf8String: `n3x ${whose} ${idOf(key)}` }] }]);
+  const secret = key.export({ type: 'pkcs8', format: 'der' });
+  const { rawData } = await x509.X509CertificateGenerator.create({
+    issuer: nameOf('anchor'),
+    subject: nameOf(use),
+    notBefore: new Date(0),
+    notAfter: new Date(NEVER),
+    publicKey: publicPart(key),
+    signingKey: await subtle.importKey('pkcs8', secret, ALGORITHM, false, ['sign']),
+    signingAlgorithm: ALGORITHM,
+    extensions: [...extensions, new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth])],
+  });
+  return new X509Certificate(Buffer.from(rawData)).toString();
 }
 
 /** The certificate for the CA files of clients, in PEM. */
-export function anchorCertificate(key: KeyObject): string {
-  return certificate(key, 'anchor', [
-    extension('basicConstraints', der('sequence', TRUE, der('integer', Buffer.of(0)))),
-    extension('keyUsage', SIGNS_CERTIFICATES),
-    extension('subjectKeyId', der('octets', idOf(key))),
+export async function anchorCertificate(key: KeyObject): Promise<string> {
+  const x509 = await loadLibrary();
+  return await certificate(key, 'anchor', [
+    new x509.BasicConstraintsExtension(true, 0, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
+    new x509.SubjectKeyIdentifierExtension(idOf(key)),
   ]);
 }
 
 /** The certificate that the listener shows, in PEM. `names` are DNS names and IP addresses. */
-export function serverCertificate(key: KeyObject, names: readonly string[]): string {
+export async function serverCertificate(key: KeyObject, names: readonly string[]): Promise<string> {
+  const x509 = await loadLibrary();
   const entries = names.map((name) => {
     const address = plainAddress(name);
-    return address === undefined ? der('dnsName', Buffer.from(name)) : der('ipAddress', addressBytes(address));
+    return address === undefined ? new x509.GeneralName('dns', name) : new x509.GeneralName('ip', address);
   });
-  return certificate(key, 'server', [
-    extension('basicConstraints', der('sequence')),
-    extension('keyUsage', SIGNS_DATA),
-    extension('authorityKeyId', der('sequence', der('keyId', idOf(key)))),
-    extension('subjectAltName', der('sequence', ...entries)),
+  return await certificate(key, 'server', [
+    new x509.BasicConstraintsExtension(false, undefined, true),
+    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+    new x509.AuthorityKeyIdentifierExtension(idOf(key)),
+    new x509.SubjectAlternativeNameExtension(entries.map((entry) => entry.toJSON())),
   ]);
 }

@@ -7,6 +7,7 @@ import { pinOf, serverCertificate } from '@n3x/serve/certificate';
 import { stat } from '../base/disk.ts';
 import { readSmallText } from '../base/small-file.ts';
 import type { RemoteConfig } from '../config/config.ts';
+import { keptCertificate } from './kept-certificate.ts';
 import { keyText, type TlsKeys } from './tls-keys.ts';
 
 const FILE_BYTES_MAX = 65_536;
@@ -20,17 +21,27 @@ export interface Credentials extends Omit<Endpoint, 'urls'> {
   readonly key: string;
   /** The first certificate, if it is from a CA. */
   readonly issued?: X509Certificate;
-  /** The certificate's names, joined by commas. Present only if the host has made it. */
-  readonly names?: string;
+  /** What the host's own certificate was chosen for, as JSON. Absent for one from a CA. */
+  readonly chosenFor?: string;
 }
 
-/** The host's own certificate for `names`. Returns `before` if nothing has changed. */
-export function ownCredentials(keys: TlsKeys, names: readonly string[], before?: Credentials): Credentials {
+/**
+ * The host's own certificate for `names`: the one in `directory` if it fits, or else a new one. Unless `isExact`, it may
+ * have further names. Returns `before` if nothing has changed.
+ */
+export async function ownCredentials(
+  directory: string,
+  keys: TlsKeys,
+  wanted: { readonly names: readonly string[]; readonly isExact: boolean },
+  before?: Credentials,
+): Promise<Credentials> {
   const certificates = keys.map(({ anchor }) => anchor).join('');
-  if (before?.certificates === certificates && before.names === names.join()) return before;
+  const chosenFor = JSON.stringify(wanted);
+  if (before?.certificates === certificates && before.chosenFor === chosenFor) return before;
+  const { names, isExact } = wanted;
   const [{ key }] = keys;
-  const pins = keys.map((one) => pinOf(one.key));
-  return { cert: serverCertificate(key, names), key: keyText(key), pins, certificates, names: names.join() };
+  const cert = (await keptCertificate(directory, key, names, isExact)) ?? (await serverCertificate(key, names));
+  return { cert, key: keyText(key), pins: keys.map((one) => pinOf(one.key)), certificates, chosenFor };
 }
 
 /** Runs `work`, and turns any error into `N3X_CONFIG` with the message `problem`. */

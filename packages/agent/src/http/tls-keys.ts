@@ -23,9 +23,9 @@ interface TlsKey {
 /** The key in use, and the key that will replace it. */
 export type TlsKeys = readonly [current: TlsKey, next: TlsKey];
 
-function newKey(): TlsKey {
+async function newKey(): Promise<TlsKey> {
   const { privateKey: key } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-  return { key, anchor: anchorCertificate(key) };
+  return { key, anchor: await anchorCertificate(key) };
 }
 
 /** A private key in PEM. */
@@ -63,12 +63,12 @@ async function write(path: string, keys: TlsKeys): Promise<TlsKeys> {
 /** The keys in a data directory. Creates them the first time. Rejects with `N3X_STORAGE`. */
 export async function openTlsKeys(directory: string): Promise<TlsKeys> {
   const path = join(directory, TLS_KEYS_FILE);
-  return (await read(path)) ?? (await write(path, [newKey(), newKey()]));
+  return (await read(path)) ?? (await write(path, [await newKey(), await newKey()]));
 }
 
 /** Puts the next key into use and creates its successor. Undefined if there are no keys. Rejects with `N3X_STORAGE`. */
 export async function rotateTlsKeys(directory: string): Promise<TlsKeys | undefined> {
   const path = join(directory, TLS_KEYS_FILE);
   const keys = await read(path);
-  return keys === undefined ? undefined : await write(path, [keys[1], newKey()]);
+  return keys === undefined ? undefined : await write(path, [keys[1], await newKey()]);
 }

@@ -13,7 +13,6 @@ import { apply, destroy } from './apply.ts';
 import { plan } from './plan.ts';
 import { valuesMessage } from './plugin/messages.ts';
 import { pack } from './plugin/msgpack.ts';
-import { encodeMessage, Received } from './plugin/protobuf.ts';
 import { Provider } from './provider.ts';
 import { importState, read } from './read.ts';
 import { RESOURCE_TYPES } from './resource-types.ts';
@@ -300,11 +299,11 @@ t.test('a creation outlasts conflicts, and waits share their lists', async (t) =
 });
 
 t.test('the provider sends no secret back, and refuses an old tofu and an unknown cluster', async (t) => {
-  t.notMatch(encodeMessage(valuesMessage(SECRET.shape, { valueWo: 'hidden' })).toString(), 'hidden');
+  t.notMatch(valuesMessage(SECRET.shape, { valueWo: 'hidden' }).msgpack.toString(), 'hidden');
   const methods = new Provider((await setUp(t)).context).methods();
-  const request = new Received(encodeMessage({ 1: 'n3x_secret', 2: { 1: pack({ name: 'it', context: UNKNOWN }) } }));
-  t.match(encodeMessage(await methods.ValidateResourceConfig(request)).toString(), 'N3X_VERSION');
-  t.match(encodeMessage(methods.ConfigureProvider(request)).toString(), 'N3X_INVALID');
+  const request = { type: 'n3x_secret', id: '', config: { msgpack: pack({ name: 'it', context: UNKNOWN }) } };
+  t.match(await methods.ValidateResourceConfig(request), { diagnostics: [{ detail: /^N3X_VERSION/ }] });
+  t.match(methods.ConfigureProvider(request), { diagnostics: [{ detail: /^N3X_INVALID/ }] });
 });
 
 t.test('a value that the key may not see is no drift', async (t) => {

@@ -1,6 +1,4 @@
-/**
- * The OpenTofu provider: handles the gRPC calls of tofu. The field numbers come from OpenTofu's `tfplugin6.9.proto`.
- */
+/** The OpenTofu provider: handles the gRPC calls of tofu. */
 import { setMaxListeners } from 'node:events';
 import { assert } from '@n3x/core/base/assert';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -17,7 +15,7 @@ import {
   valuesMessage,
   warningMessage,
 } from './plugin/messages.ts';
-import type { Message, Received } from './plugin/protobuf.ts';
+import type { CALLS, Message, Request } from './plugin/protocol.ts';
 import type { Method } from './plugin/server.ts';
 import { importState, read } from './read.ts';
 import { RESOURCE_TYPES, type ResourceType, stateKey } from './resource-types.ts';
@@ -46,66 +44,59 @@ const SETTINGS: ObjectShape = { type: 'object', fields: fieldsOf(settingsSchema.
 /** A call about one resource. */
 interface Call {
   readonly type: ResourceType;
-  readonly request: Received;
+  readonly request: Request;
   /** The values in a field of the request. */
-  values(field: number): Values | undefined;
+  values(field: 'config' | 'prior' | 'planned'): Values | undefined;
   /** Makes the context for working on one object, from the state that tofu has stored for it. */
   task(state: Values | undefined): Task;
-  /** Sets the new state, which is field 1 of the answer. It is sent even if the call fails later. */
+  /** Sets the new state. It is sent even if the call fails later. */
   store(state: unknown): void;
 }
 
 /** The attributes of the provider and of all resources. */
 export function getSchema(): Message {
-  const resources = [...RESOURCE_TYPES].map(([name, { shape }]) => ({ 1: name, 2: schemaMessage(shape) }));
-  // Capabilities: it plans deletions too, and tofu may keep the schema for later processes.
-  return { 1: schemaMessage(SETTINGS), 2: resources, 6: { 1: true, 2: true } };
+  const resources = Object.fromEntries([...RESOURCE_TYPES].map(([name, { shape }]) => [name, schemaMessage(shape)]));
+  return { provider: schemaMessage(SETTINGS), resources, abilities: { plansDeletions: true, schemaMayBeKept: true } };
 }
 
 async function validateResource({ type, request, values }: Call): Promise<undefined> {
-  // Field 3 has the client's capabilities. Its field 2 says whether the client supports write-only attributes.
-  const supportsWriteOnly = request.message(3).flag(2);
-  if (!supportsWriteOnly && type.shape.fields.some(({ isWriteOnly }) => isWriteOnly)) {
-    const message = `${request.text(1)} needs OpenTofu or Terraform 1.11, because older ones would store its value`;
+  if (!request.client?.supportsWriteOnly && type.shape.fields.some(({ isWriteOnly }) => isWriteOnly)) {
+    const message = `${request.type} needs OpenTofu or Terraform 1.11, because older ones would store its value`;
     throw new N3xError(ERROR_CODES.version, message);
   }
-  parseSettings(type.schema, type.shape, values(2));
+  parseSettings(type.schema, type.shape, values('config'));
 }
 
-/** Converts the stored state, which arrives as JSON in field 3, and remembers it for the checks of a later plan. */
+/** Converts the stored state, and remembers it for the checks of a later plan. */
 async function upgradeState({ type, request, task, store }: Call): Promise<undefined> {
-  const state = fromTofu(type.shape, JSON.parse(request.message(3).text(1)));
+  const state = fromTofu(type.shape, JSON.parse(request.stored?.json ?? 'null'));
   assert(isRecord(state), 'a state is an object');
   task(state).cluster.states.set(stateKey(type, state), state);
   store(state);
 }
 
 async function readResource({ type, values, task, store }: Call): Promise<undefined> {
-  const prior = values(2);
+  const prior = values('prior');
   store(prior);
   store(await read(type, task(prior)));
 }
 
-/** Field 1 of the request is the resource type, and field 2 is the id that the user gave. */
 async function importResource({ type, request, task }: Call): Promise<Message> {
-  const state = await importState(type, { ...task(undefined), id: request.text(2) });
-  return { 1: { 1: request.text(1), 2: valuesMessage(type.shape, state) } };
+  const state = await importState(type, { ...task(undefined), id: request.id });
+  return { found: { type: request.type, state: valuesMessage(type.shape, state) } };
 }
 
-/**
- * Field 2 of the request is the prior state, and field 4 is the configuration. Field 2 of the answer lists the
- * attributes that force a replacement.
- */
+/** `replacing` has the attributes that force a replacement. */
 async function planChange({ type, values, task, store }: Call): Promise<Message> {
-  const { planned, replacing } = await plan(type, task(values(2)), values(4));
+  const { planned, replacing } = await plan(type, task(values('prior')), values('config'));
   store(planned);
-  return { 2: replacing.map((path) => pathMessage(type.shape, path)) };
+  return { replacing: replacing.map((path) => pathMessage(type.shape, path)) };
 }
 
 async function applyChange({ type, values, task, store }: Call): Promise<undefined> {
-  const prior = values(2);
-  const planned = values(3);
-  const config = values(4) ?? {};
+  const prior = values('prior');
+  const planned = values('planned');
+  const config = values('config') ?? {};
   store(prior);
   if (planned === undefined) await destroy(type, task(prior)).then(() => store(undefined));
   else await apply(type, task(prior), { config, planned }, store);
@@ -129,17 +120,17 @@ export class Provider {
       GetProviderSchema: getSchema,
       ValidateProviderConfig: () => ({}),
       ConfigureProvider: (request) => this.#configure(request),
-      ValidateResourceConfig: this.#method(validateResource, { diagnostics: 1 }),
-      UpgradeResourceState: this.#method(upgradeState, { diagnostics: 2 }),
-      ReadResource: this.#method(readResource, { diagnostics: 2 }),
-      ImportResourceState: this.#method(importResource, { diagnostics: 2 }),
-      PlanResourceChange: this.#method(planChange, { diagnostics: 4 }),
-      ApplyResourceChange: this.#method(applyChange, { diagnostics: 3 }),
+      ValidateResourceConfig: this.#method(validateResource),
+      UpgradeResourceState: this.#method(upgradeState),
+      ReadResource: this.#method(readResource),
+      ImportResourceState: this.#method(importResource),
+      PlanResourceChange: this.#method(planChange),
+      ApplyResourceChange: this.#method(applyChange),
       StopProvider: () => {
         this.stop();
         return {};
       },
-    } satisfies Record<string, Method>;
+    } satisfies Record<keyof typeof CALLS, Method>;
   }
 
   /** Ends all waits. Requests that change something run to their end, so that the state gets their result. */
@@ -153,9 +144,9 @@ export class Provider {
     this.#cluster?.context.close();
   }
 
-  #configure(request: Received): Message {
+  #configure(request: Request): Message {
     try {
-      const settings = parseSettings(settingsSchema, SETTINGS, valuesIn(SETTINGS, request.message(2)) ?? {});
+      const settings = parseSettings(settingsSchema, SETTINGS, valuesIn(SETTINGS, request.config) ?? {});
       if (settings === undefined) {
         const message = 'the settings of the provider are not known yet: apply what they depend on first, with -target';
         throw new N3xError(ERROR_CODES.invalid, message);
@@ -166,25 +157,22 @@ export class Provider {
       this.#cluster = new Cluster(new Context(terminal, { ...options, quiet: true, unattended: true }), settings);
       return {};
     } catch (error) {
-      return { 1: errorMessage(error) };
+      return { diagnostics: [errorMessage(error)] };
     }
   }
 
-  /**
-   * Wraps the handler of a call about one resource as a gRPC method. `diagnostics` is the number of the answer's field
-   * for errors and warnings.
-   */
-  #method(work: (call: Call) => Promise<Message | undefined>, { diagnostics }: { diagnostics: number }): Method {
+  /** Wraps the handler of a call about one resource as a gRPC method. */
+  #method(work: (call: Call) => Promise<Message | undefined>): Method {
     return async (request) => {
-      const type = RESOURCE_TYPES.get(request.text(1));
+      const type = RESOURCE_TYPES.get(request.type);
       assert(type !== undefined, 'tofu asks only about the types of the schema');
       const { shape } = type;
-      const diagnosticMessages: Message[] = [];
+      const diagnostics: Message[] = [];
       const states: unknown[] = [];
       const answer = await work({
         type,
         request,
-        values: (field) => valuesIn(shape, request.message(field)),
+        values: (field) => valuesIn(shape, request[field]),
         store: (state) => states.push(state),
         task: (state = {}) => {
           const cluster = this.#cluster;
@@ -193,18 +181,18 @@ export class Provider {
             cluster,
             id: String(state['id'] ?? ''),
             state,
-            warn: (text, code) => diagnosticMessages.push(warningMessage(text, code)),
+            warn: (text, code) => diagnostics.push(warningMessage(text, code)),
           };
         },
       }).catch((error): undefined => {
-        diagnosticMessages.push(
+        diagnostics.push(
           errorMessage(error, error instanceof WrongAttribute ? pathMessage(shape, error.path) : undefined),
         );
       });
       return {
-        ...(states.length > 0 && { 1: valuesMessage(shape, states.at(-1)) }),
+        ...(states.length > 0 && { state: valuesMessage(shape, states.at(-1)) }),
         ...answer,
-        [diagnostics]: diagnosticMessages,
+        diagnostics,
       };
     };
   }

@@ -6,7 +6,6 @@
  * by which clients recognise the host.
  */
 import type { X509Certificate } from 'node:crypto';
-import { isIP } from 'node:net';
 import { describeError } from '@n3x/core/base/errors';
 import { isRenewalLate } from '@n3x/core/machine/warning/expiries';
 import type { Endpoint } from '@n3x/core/model/host/endpoint';
@@ -16,7 +15,7 @@ import type { RemoteConfig } from '../../config/config.ts';
 import { isCertifiable } from '../../config/remote-keys.ts';
 import { Proxies } from '../../http/client-address.ts';
 import { type Credentials, issuedCredentials, ownCredentials } from '../../http/credentials.ts';
-import { keepCertificate } from '../../http/kept-certificate.ts';
+import { certifies, keepCertificate } from '../../http/kept-certificate.ts';
 import { clusterUrlOf, type HostSituation, ownNames, ownUrls } from '../../http/own-names.ts';
 import { openTlsKeys, rotateTlsKeys, type TlsKeys } from '../../http/tls-keys.ts';
 import { type UNAUTHENTICATED_LIMITS, UnauthenticatedConnections } from '../../http/unauthenticated.ts';
@@ -30,10 +29,6 @@ export interface RemoteHost extends Pick<ApiServer, 'accept'> {
   /** Limits for connections that have not sent a valid key yet. */
   readonly unauthenticated?: typeof UNAUTHENTICATED_LIMITS;
   situation(): HostSituation;
-}
-
-function certifies(issued: X509Certificate, name: string): boolean {
-  return isCertifiable(name) && (isIP(name) === 0 ? issued.checkHost(name) : issued.checkIP(name)) !== undefined;
 }
 
 /**
@@ -136,13 +131,14 @@ export class Listeners {
     const { files } = situation.config;
     try {
       if (files === null) {
-        this.#keys ??= await openTlsKeys(this.#host.dataDir);
-        this.#credentials = ownCredentials(this.#keys, ownNames(situation), this.#credentials);
-        // Store the certificate only once the host is a server. A host that is starting does not know the virtual IP
-        // yet.
-        if (situation.role === 'server' && this.#credentials !== this.#storedCredentials) {
-          this.#storedCredentials = await keepCertificate(this.#host.dataDir, this.#credentials);
-          this.#credentials = this.#storedCredentials;
+        const { dataDir } = this.#host;
+        this.#keys ??= await openTlsKeys(dataDir);
+        // A host that is starting does not know the virtual IP yet. So its names are final only once it is a server.
+        const wanted = { names: ownNames(situation), isExact: situation.role === 'server' };
+        this.#credentials = await ownCredentials(dataDir, this.#keys, wanted, this.#credentials);
+        if (wanted.isExact && this.#credentials !== this.#storedCredentials) {
+          await keepCertificate(dataDir, this.#credentials.cert);
+          this.#storedCredentials = this.#credentials;
         }
       } else this.#credentials = await issuedCredentials(files, this.#credentials);
     } catch (error) {

@@ -89,12 +89,12 @@ t.test('certificate files are read again, and half a renewal changes nothing', a
     await rename(join(lab.directory, 'new'), join(lab.directory, name));
     await lab.remote.refresh();
   };
-  await write('cert', serverCertificate(first.key, [servername]));
+  await write('cert', await serverCertificate(first.key, [servername]));
   await write('key', keyText(first.key));
   await lab.configure(`${lab.on}api.certificate_file = "cert"\napi.key_file = "key"`);
   t.same(lab.remote.facts.api, { urls: [`https://${servername}:${lab.port}`], pins: [], certificates: '' });
   t.same(lab.remote.facts.certificate, { fromMs: 0, toMs: Date.parse('9999-12-31T23:59:59Z') });
-  await write('cert', serverCertificate(second.key, [servername]));
+  await write('cert', await serverCertificate(second.key, [servername]));
   t.match(lab.problems, [/is not the key of the first certificate/]);
   await t.resolves(lab.dial({ servername, ca: first.anchor }));
   await write('key', keyText(second.key));

@@ -55,12 +55,16 @@ t.test('closing sends the rest, in the encoding of OTLP', async (t) => {
     startTimeUnixNano: /^\d{19}$/,
     endTimeUnixNano: /^\d{19}$/,
     status: { code: 2, message: 'Code' },
-    attributes: [{ key: 'at', value: { intValue: '0' } }],
+    attributes: [{ key: 'at', value: { intValue: 0 } }],
   };
   const resource = { attributes: [{ key: 'a', value: { stringValue: 'b' } }] };
-  t.matchOnly(JSON.parse(collector.requests[0]?.body ?? ''), {
+  t.match(JSON.parse(collector.requests[0]?.body ?? ''), {
     resourceSpans: [{ resource, scopeSpans: [{ scope: { name: 'n3xd' }, spans: [span] }] }],
   });
+  t.same(
+    collector.spans().map(({ attributes }) => attributes),
+    [{ a: 'b', at: '0' }],
+  );
 });
 
 const FAULTS: Record<string, Awaited<ReturnType<typeof testCollector>>['answer']> = {
@@ -105,7 +109,7 @@ t.test('closing gives a silent collector up', async (t) => {
 t.test('headers come from a file, and go only to a trusted collector', async (t) => {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const key = privateKey.export({ type: 'pkcs8', format: 'pem' });
-  const secure = await testCollector(createServer({ key, cert: serverCertificate(privateKey, ['127.0.0.1']) }));
+  const secure = await testCollector(createServer({ key, cert: await serverCertificate(privateKey, ['127.0.0.1']) }));
   const directory = await mkdtemp(join(tmpdir(), 'n3x-trace-'));
   t.teardown(() => rm(directory, { recursive: true }).then(secure.close));
   const headersFile = join(directory, 'headers');
@@ -120,7 +124,7 @@ t.test('headers come from a file, and go only to a trusted collector', async (t)
   writeFileSync(headersFile, '\ufeff# token\r\nAuthorization: Bearer hunter2\r\n');
   await warns(/certificate/);
   t.same(secure.requests, []);
-  writeFileSync(caFile, anchorCertificate(privateKey));
+  writeFileSync(caFile, await anchorCertificate(privateKey));
   exporter.reconfigure({ ...exporter.config, caFile });
   await eventually(() => counts.sent === 1);
   t.match(secure.requests[0]?.headers, { authorization: 'Bearer hunter2', 'content-type': 'application/json' });

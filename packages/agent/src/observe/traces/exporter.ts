@@ -2,14 +2,13 @@
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { TraceConfig } from '../../config/config.ts';
-import { post } from './collector.ts';
-import { exportRequest, rejectedSpans } from './otlp.ts';
+import { sendBatch } from './otlp.ts';
 import type { Attributes, Span, SpanSink } from './span.ts';
 
 /**
  * The limits of an exporter. `queue` and `batch` are numbers of spans. The rest are times in ms:
  * - `gatherMs`: the wait for a batch to fill.
- * - `answerMs`: the time limit of a request.
+ * - `answerMs`: the time limit of a request, with the library's own retries.
  * - `pauseMaxMs`: the maximum pause before a retry.
  * - `closeMs`: the time limit for sending the last spans.
  * - `warnEveryMs`: the minimum time between two warnings.
@@ -23,8 +22,6 @@ export const EXPORT_LIMITS = {
   closeMs: 500,
   warnEveryMs: 60_000,
 };
-/** OTLP allows another attempt only after these answers. */
-const RETRIABLE_STATUSES: ReadonlySet<number> = new Set([429, 502, 503, 504]);
 
 /** The surroundings of an exporter. */
 export interface ExporterParts {
@@ -101,25 +98,23 @@ export class Exporter implements SpanSink {
   }
 
   async #send(): Promise<void> {
-    const batch = this.#queue.slice(0, this.#limits.batch);
+    const spans = this.#queue.slice(0, this.#limits.batch);
     const request = new AbortController();
     this.#request = request;
     const limit = setTimeout(() => request.abort(), this.#limits.answerMs);
     try {
-      const json = JSON.stringify(exportRequest(this.#parts.resource(), batch, this.#timeOrigin()));
-      const { status, retryAfterMs, body } = await post(this.#config, json, request.signal);
-      if (RETRIABLE_STATUSES.has(status)) this.#retry(`the collector answered with status ${status}`, retryAfterMs);
-      else this.#finishBatch(batch.length, status, body);
+      const batch = { spans, resource: this.#parts.resource(), originMs: this.#timeOrigin() };
+      const { status, rejected } = await sendBatch(this.#config, batch, this.#limits.answerMs, request.signal);
+      this.#finishBatch(spans.length, status, rejected);
     } catch (error) {
-      this.#retry(request.signal.aborted ? 'the collector did not answer in time' : describeError(error), 0);
+      this.#retry(request.signal.aborted ? 'the collector did not answer in time' : describeError(error));
     } finally {
       clearTimeout(limit);
     }
   }
 
   /** Handles a final answer: counts the batch's spans as sent or dropped, and removes them from the queue. */
-  #finishBatch(count: number, status: number, body: string): void {
-    const rejected = status < 300 ? Math.min(count, rejectedSpans(body)) : count;
+  #finishBatch(count: number, status: number, rejected: number): void {
     this.#parts.counts.sent += count - rejected;
     this.#parts.counts.dropped += rejected;
     if (rejected > 0)
@@ -129,9 +124,9 @@ export class Exporter implements SpanSink {
     this.#pauseMs = 0;
   }
 
-  #retry(why: string, askedMs: number): void {
+  #retry(why: string): void {
     const { gatherMs, pauseMaxMs } = this.#limits;
-    this.#pauseMs = Math.min(pauseMaxMs, Math.max(gatherMs, 2 * this.#pauseMs, askedMs));
+    this.#pauseMs = Math.min(pauseMaxMs, Math.max(gatherMs, 2 * this.#pauseMs));
     this.#warn(why);
   }
 

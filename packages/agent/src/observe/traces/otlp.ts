@@ -1,54 +1,124 @@
 /**
- * The JSON encoding of OTLP, the OpenTelemetry protocol. Ids are in hex, enums are numbers, and 64-bit integers are
- * strings.
+ * Sends a batch of spans as OTLP JSON over HTTP, with OpenTelemetry's library. The files with the headers and the CA are
+ * read each time, so a token may appear late or change.
  */
+import { SpanKind, SpanStatusCode, TraceFlags } from '@opentelemetry/api';
+import { type ExportResult, millisToHrTime } from '@opentelemetry/core';
+import { OTLPExporterError } from '@opentelemetry/otlp-exporter-base';
+import { createOtlpHttpExportDelegate, httpAgentFactoryFromOptions } from '@opentelemetry/otlp-exporter-base/node-http';
+import { JsonTraceSerializer, TraceExporterMetricsHelper } from '@opentelemetry/otlp-transformer';
+import { type Resource, resourceFromAttributes } from '@opentelemetry/resources';
+import { stat } from '../../base/disk.ts';
+import { readSmallText } from '../../base/small-file.ts';
+import type { TraceConfig } from '../../config/config.ts';
+import type { Attributes, Span, SpanContext } from './span.ts';
 
-import { parseJson } from '@n3x/core/base/json';
-import { z } from 'zod';
-import type { Attributes, Span } from './span.ts';
+const FILE_BYTES_MAX = 1_048_576;
 
-const KIND = { internal: 1, server: 2 };
-const STATUS_ERROR = 2;
+type ExportedSpan = Parameters<typeof JsonTraceSerializer.serializeRequest>[0][number];
 
-function keyValues(attributes: Attributes) {
-  const list = [];
-  for (const key in attributes) {
-    const value = attributes[key];
-    if (value === undefined) continue;
-    list.push({ key, value: typeof value === 'string' ? { stringValue: value } : { intValue: String(value) } });
-  }
-  return list;
+/** The spans of one request. */
+export interface Batch {
+  readonly spans: readonly Span[];
+  /** Describes this host. */
+  readonly resource: Attributes;
+  /** The wall clock at the spans' time 0. */
+  readonly originMs: number;
 }
 
-/** An `ExportTraceServiceRequest`. `originMs` is the wall clock at the spans' time 0. */
-export function exportRequest(resource: Attributes, batch: readonly Span[], originMs: number) {
-  // A double holds microseconds since 1970 exactly, but not nanoseconds.
-  const nanoseconds = (ms: number): string => `${Math.round((originMs + ms) * 1000)}000`;
-  const spans = batch.map((span) => ({
-    traceId: span.traceId,
-    spanId: span.spanId,
-    parentSpanId: span.parentSpanId,
-    name: span.name,
-    kind: span.isServer ? KIND.server : KIND.internal,
-    startTimeUnixNano: nanoseconds(span.startMs),
-    endTimeUnixNano: nanoseconds(span.endMs),
-    attributes: keyValues(span.attributes),
-    links: span.links,
-    status: span.error === undefined ? undefined : { code: STATUS_ERROR, message: span.error },
-  }));
+async function readSmall(path: string): Promise<string> {
+  const found = await stat(path);
+  if (!found.isFile() || found.size > FILE_BYTES_MAX) throw new Error(`${path} must be a file of at most 1 MiB`);
+  return readSmallText(path);
+}
+
+async function readHeaders(path: string): Promise<Record<string, string>> {
+  const headers: Record<string, string> = {};
+  for (const [at, line] of (await readSmall(path)).split('\n').entries()) {
+    if (/^\s*(#|$)/.test(line)) continue;
+    const [, name, value] = /^([\w.-]+):([\t -~]+)$/.exec(line.trim()) ?? [];
+    // The line may contain a token, so the error does not quote it.
+    if (name === undefined || value === undefined)
+      throw new Error(`${path}:${at + 1}: write a header as "Name: value"`);
+    headers[name.toLowerCase()] = value.trim();
+  }
+  return headers;
+}
+
+function defined(attributes: Attributes): Attributes {
+  return Object.fromEntries(Object.entries(attributes).filter(([, value]) => value !== undefined));
+}
+
+function exported(span: Span, resource: Resource, originMs: number): ExportedSpan {
+  const sampled = ({ traceId, spanId }: SpanContext) => ({ traceId, spanId, traceFlags: TraceFlags.SAMPLED });
+  const { traceId, parentSpanId, error } = span;
   return {
-    resourceSpans: [
-      { resource: { attributes: keyValues(resource) }, scopeSpans: [{ scope: { name: 'n3xd' }, spans }] },
-    ],
+    name: span.name,
+    kind: span.isServer ? SpanKind.SERVER : SpanKind.INTERNAL,
+    spanContext: () => sampled(span),
+    ...(parentSpanId !== undefined && { parentSpanContext: sampled({ traceId, spanId: parentSpanId }) }),
+    startTime: millisToHrTime(originMs + span.startMs),
+    endTime: millisToHrTime(originMs + span.endMs),
+    duration: millisToHrTime(span.endMs - span.startMs),
+    ended: true,
+    status: error === undefined ? { code: SpanStatusCode.UNSET } : { code: SpanStatusCode.ERROR, message: error },
+    attributes: defined(span.attributes),
+    links: (span.links ?? []).map((link) => ({ context: sampled(link) })),
+    events: [],
+    resource,
+    instrumentationScope: { name: 'n3xd' },
+    droppedAttributesCount: 0,
+    droppedEventsCount: 0,
+    droppedLinksCount: 0,
   };
 }
 
-const answerSchema = z.object({
-  partialSuccess: z.object({ rejectedSpans: z.coerce.number().int().min(0).default(0) }).optional(),
-});
-
-/** The number of spans that a successful answer rejects. */
-export function rejectedSpans(answer: string): number {
-  // Some collectors answer with an empty body.
-  return answerSchema.safeParse(parseJson(answer)).data?.partialSuccess?.rejectedSpans ?? 0;
+/**
+ * Sends a batch, and follows no redirect. Returns the collector's final answer, with the number of spans that it rejects.
+ * Rejects if a file is wrong, or if the library's retries get no such answer within `timeoutMs`. `signal` ends the
+ * connection.
+ */
+export async function sendBatch(
+  { endpoint, headersFile, caFile }: TraceConfig,
+  { spans, resource, originMs }: Batch,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<{ readonly status: number; readonly rejected: number }> {
+  const headers = { ...(headersFile !== null && (await readHeaders(headersFile))), 'content-type': 'application/json' };
+  const connection = { signal, ...(caFile !== null && { ca: await readSmall(caFile) }) };
+  let rejected = 0;
+  // The library's ready-made exporter would hide the number of rejected spans, and obey the variables OTEL_*.
+  const delegate = createOtlpHttpExportDelegate(
+    {
+      url: endpoint,
+      headers: async () => headers,
+      agentFactory: httpAgentFactoryFromOptions(connection),
+      timeoutMillis: timeoutMs,
+      concurrencyLimit: 1,
+      compression: 'none',
+    },
+    {
+      serializeRequest: JsonTraceSerializer.serializeRequest,
+      deserializeResponse(body) {
+        rejected = Number(JsonTraceSerializer.deserializeResponse(body).partialSuccess?.rejectedSpans);
+      },
+    },
+    'otlp_http_span_exporter',
+    TraceExporterMetricsHelper,
+    undefined,
+  );
+  const host = resourceFromAttributes(defined(resource));
+  const { error } = await new Promise<ExportResult>((resolve, reject) => {
+    signal.throwIfAborted();
+    // The library may be waiting for its next attempt.
+    signal.addEventListener('abort', reject, { once: true });
+    delegate.export(
+      spans.map((span) => exported(span, host, originMs)),
+      resolve,
+    );
+  });
+  if (error === undefined) return { status: 200, rejected: rejected > 0 ? Math.min(rejected, spans.length) : 0 };
+  if (error instanceof OTLPExporterError && error.code !== undefined)
+    return { status: error.code, rejected: spans.length };
+  throw error;
 }

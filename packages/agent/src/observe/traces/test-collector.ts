@@ -2,7 +2,25 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { exportRequest } from './otlp.ts';
+import type { SpanContext } from './span.ts';
+
+type KeyValues = { key: string; value: { stringValue?: string; intValue?: number } }[];
+
+/** A span in OTLP's JSON. */
+interface SentSpan extends SpanContext {
+  parentSpanId?: string;
+  name: string;
+  kind: number;
+  startTimeUnixNano: string;
+  endTimeUnixNano: string;
+  attributes: KeyValues;
+  links: SpanContext[];
+  status: { code: number; message?: string };
+}
+
+interface Sent {
+  resourceSpans: { resource: { attributes: KeyValues }; scopeSpans: { spans: SentSpan[] }[] }[];
+}
 
 /** Starts a collector that keeps every request. Replace `answer` to make it fail. */
 export async function testCollector(server: Server = createServer()) {
@@ -27,14 +45,17 @@ export async function testCollector(server: Server = createServer()) {
 }
 
 function spansIn(body: string) {
-  return (JSON.parse(body) as ReturnType<typeof exportRequest>).resourceSpans.flatMap(({ resource, scopeSpans }) =>
+  return (JSON.parse(body) as Sent).resourceSpans.flatMap(({ resource, scopeSpans }) =>
     scopeSpans
       .flatMap(({ spans }) => spans)
       .map((span) => {
         const all = [...resource.attributes, ...span.attributes];
         return {
           ...span,
-          attributes: Object.fromEntries(all.map(({ key, value }) => [key, value.stringValue ?? value.intValue])),
+          links: span.links.map(({ traceId, spanId }) => ({ traceId, spanId })),
+          attributes: Object.fromEntries(
+            all.map(({ key, value }) => [key, value.stringValue ?? String(value.intValue)]),
+          ),
         };
       }),
   );

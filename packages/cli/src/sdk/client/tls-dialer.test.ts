@@ -36,7 +36,7 @@ async function listen(t: Test, server: Server): Promise<string> {
 async function host(t: Test, answer: RequestListener = (_, response) => response.end(ANSWER), name = '127.0.0.1') {
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const key = privateKey.export({ type: 'pkcs8', format: 'pem' });
-  const server = createServer({ key, cert: serverCertificate(privateKey, [name]) }, answer);
+  const server = createServer({ key, cert: await serverCertificate(privateKey, [name]) }, answer);
   const seen = { bytes: 0, closed: 0, paths: [] as (string | undefined)[] };
   server.on('request', ({ url }) => seen.paths.push(url));
   server.on('connection', (socket) => socket.once('close', () => seen.closed++));
@@ -44,7 +44,7 @@ async function host(t: Test, answer: RequestListener = (_, response) => response
   const url = await listen(t, server);
   const pin = pinOf(privateKey);
   const ca = join(scratchDirectory(t), 'ca.pem');
-  writeFileSync(ca, anchorCertificate(privateKey));
+  writeFileSync(ca, await anchorCertificate(privateKey));
   return {
     url,
     pin,

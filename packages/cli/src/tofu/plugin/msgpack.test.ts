@@ -2,7 +2,6 @@ import { Packr } from 'msgpackr/pack';
 import t from 'tap';
 import { UNKNOWN } from '../values/paths.ts';
 import { pack, unpack } from './msgpack.ts';
-import { encodeMessage, Received } from './protobuf.ts';
 
 t.test('MessagePack has plain maps and numbers', async (t) => {
   t.equal(pack({ a: 1 }).toString('hex'), '81a16101');
@@ -14,15 +13,4 @@ t.test('an unknown value may carry refinements', async (t) => {
   t.strictSame(unpack(Buffer.from('93d40000c7030c8101c207', 'hex')), [UNKNOWN, UNKNOWN, 7]);
   t.equal(pack([UNKNOWN, undefined]).toString('hex'), '92d40000c0');
   t.equal(new Packr().unpack(pack(UNKNOWN)), undefined, 'other codecs read as before');
-});
-
-t.test('Protocol Buffers', async (t) => {
-  t.equal(
-    encodeMessage({ 1: 300, 2: ['a', 'b'], 3: { 1: true }, 4: undefined }).toString('hex'),
-    '08ac021201611201621a020801',
-  );
-  const bytes = encodeMessage({ 3: { 2: true }, 20: 'ü'.repeat(200) });
-  const message = new Received(bytes);
-  t.same([message.message(3).flag(2), message.text(20), message.message(9).flag(1)], [true, 'ü'.repeat(200), false]);
-  t.throws(() => new Received(bytes.subarray(0, -1)));
 });
