@@ -61,8 +61,8 @@ function describe(header: Header): Omit<TarEntry, 'content'> {
 }
 
 /**
- * Yields the entries of an archive. Throws the errors of `chunks`, and that of `damaged` for a damaged archive. It takes
- * no chunk beyond the current entry, and leaves `chunks` open.
+ * Yields the entries of an archive. Throws the errors of `chunks`, and that of `damaged` for a damaged archive. It reads
+ * ahead only up to the next header, and leaves `chunks` open.
  */
 export async function* readTar(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,

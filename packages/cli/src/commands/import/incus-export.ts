@@ -34,10 +34,10 @@ async function nextEntry(entries: AsyncIterator<TarEntry, void>): Promise<TarEnt
 }
 
 /** Yields the root disk's data, and then reads the archive to its end. Throws `UsageError` if the disk is truncated. */
-async function* diskPieces(reader: ByteReader, disk: TarEntry): AsyncGenerator<Uint8Array> {
+async function* diskPieces(disk: TarEntry, rest: AsyncIterable<TarEntry>): AsyncGenerator<Uint8Array> {
   yield* disk.content;
   // Read to the end, so that the decompressor verifies its checksum.
-  await reader.skip();
+  for await (const _ of rest);
 }
 
 /** Throws `UsageError` if index.yaml shows that the export is of a container or a volume, or uses optimised storage. */
@@ -71,6 +71,6 @@ export async function readExport(reader: ByteReader): Promise<{ vm: ForeignVm; p
   const text = /^config:/m.test(index) ? index : files.get(BACKUP)?.toString();
   if (text === undefined)
     throw new UsageError(`it has no configuration before its disk: unpack it, and import ${BACKUP}`);
-  const disk = { path: join(VM_DIRECTORY, 'root.img'), bytes: entry.bytes, pieces: diskPieces(reader, entry) };
+  const disk = { path: join(VM_DIRECTORY, 'root.img'), bytes: entry.bytes, pieces: diskPieces(entry, entries) };
   return { vm: readIncus(text, VM_DIRECTORY), packed: { files, disk } };
 }
