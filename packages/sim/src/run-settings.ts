@@ -28,12 +28,10 @@ export function settingsOf({ workload, hosts, profile }: RunOptions) {
   // If hosts will join, plan for at least three voters.
   const voters = workload.voters ?? votersOf(profile.faults.join === undefined ? hosts : Math.max(3, hosts));
   const { replicaWaitSeconds = 0 } = workload;
-  // The setting is left out if the run begins with an older build.
-  const replicaWait = profile.upgradesFrom === undefined && { replicaWaitSeconds };
   return {
     voters,
     replaceAfterSeconds: REPLACE_AFTER_SECONDS,
     restartLeaseSeconds: RESTART_LEASE_SECONDS,
-    ...replicaWait,
+    replicaWaitSeconds,
   };
 }

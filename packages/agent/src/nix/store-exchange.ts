@@ -5,8 +5,8 @@
  *     {"path": P}               JSON: the paths of P's closure; empty if P is missing or belongs to no VM of the cluster
  *     {"path": P, "have": [..]} `nix-store --export` of that closure without the paths in "have"
  *
- * A standby host adds `"standbyFor": VM`, which hosts understand since command format 6. The list then has pairs of path
- * and size, and the export is slow and has a low priority.
+ * A standby host adds `"standbyFor": VM`. The list then has pairs of path and size, and the export is slow and has a
+ * low priority.
  */
 import { type Duplex, type Readable, Transform, type Writable } from 'node:stream';
 import { text } from 'node:stream/consumers';

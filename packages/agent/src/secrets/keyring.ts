@@ -34,8 +34,6 @@ export class Keyring {
 
   /** Waits until the host has a key, and the cluster knows it. */
   async announce(limits: Limits): Promise<void> {
-    // Before command format 4 the log accepts no seal key, so do not wait for one. The request's own command is then
-    // refused too, with the reason.
     await this.#awaitSealKey(undefined, limits);
   }
 

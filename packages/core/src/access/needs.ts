@@ -152,7 +152,7 @@ export function specNeeds(state: ClusterState, name: string, spec: VmSpec, befor
 
 /**
  * Returns the needs of a rollback to `spec`. Only the settings that the rollback restores count, because the VM already
- * has its volumes and its other settings. Before command format 7, the whole spec counts.
+ * has its volumes and its other settings.
  */
 function rollbackNeeds(state: ClusterState, name: string, spec: VmSpec): Need[] {
   const defaults = vmSpecSchema.parse({ source: { kind: 'inline' } });
@@ -173,8 +173,7 @@ function downloadNeeds(state: ClusterState, name: string, source: ImageSource): 
   const url = shownUrl(source.url);
   // `project set --image` approves the URL in this normalised form, which is also the form that the host requests.
   if (images.includes(shownUrl(normaliseUrl(source.url)))) return [];
-  // An approved source implies more trust than an approved image, so it counts too. Before command format 7 it was the
-  // only kind of approval.
+  // An approved source implies more trust than an approved image, so it counts too.
   if (images.includes(url) || sources.includes(withoutLogin(source.url))) return [];
   const because = `Or upload the file, or an admin approves its URL: \`n3xctl project set ${project} --image ${pastedWord(url)}\``;
   return [{ action: PRIVILEGED, project, name, because }];

@@ -10,8 +10,7 @@ function isLocal(url: string): boolean {
 
 /**
  * Returns the best URL for a bookmark. That is the cluster's virtual IP if all `servers` answer there, since any of
- * them may become leader. Otherwise it is the first server's URL. Returns undefined if no server listens, or before
- * command format 6, when a host may be too old to serve the web UI.
+ * them may become leader. Otherwise it is the first server's URL. Returns undefined if no server listens.
  */
 export function webUiUrl(servers: readonly Host[]): string | undefined {
   const [shared, ...others] = new Set(servers.map(({ facts }) => facts?.api?.clusterUrl));

@@ -85,7 +85,6 @@ export const rolloutChangeResponseSchema = z.object({
   index: z.int(),
 });
 
-/** Includes `N3X_VERSION`, because rollouts need a command format that a cluster with older hosts lacks. */
 const errors: readonly ErrorCode[] = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'];
 /** The common part of the routes that start, pause, resume and abort a rollout. */
 const steerRouteDefaults = {

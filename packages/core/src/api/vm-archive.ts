@@ -3,7 +3,7 @@
  * file (POSIX ustar). Their names sort in the order in which they are needed. A piece is a range of a volume's data;
  * ranges without a piece are zeros.
  *
- * Exports, and backups from before command format 8, have format 1:
+ * Exports, and backups of early releases, have format 1:
  * - `vm.json`: the spec
  * - `volumes/NN/OFFSET-SHA256`: a piece of the volume at position NN
  * - `whole.json`: the checksum of vm.json, and the list of all pieces

@@ -31,7 +31,13 @@ import { DEFAULT_POOL } from '../model/volume/volume.ts';
 type DeclaredVm = Extract<Declaration, { kind: 'vm' }>;
 
 /** Resets all protection settings of a volume to their defaults. */
-const RESET_PROTECTION = { replicateSeconds: null, replicas: null, snapshotSeconds: null, retention: null };
+const RESET_PROTECTION = {
+  replicateSeconds: null,
+  replicas: null,
+  snapshotSeconds: null,
+  retention: null,
+  backup: null,
+};
 
 /** Returns a spec's volume entry with the volume's current size, file system and pool, and without `from`. */
 function withCurrentValues(vm: Vm, volume: Volume): Volume {
@@ -90,7 +96,7 @@ export function specToStore(state: ClusterState, vm: Vm, declared: VmSpec): VmSp
     // change.
     const { pool: asked, from = stored.from, ...rest } = volume;
     const pool = (asked ?? DEFAULT_POOL) === (current.pool ?? DEFAULT_POOL) ? stored.pool : asked;
-    const keepsStoredSize = volume.sizeMib === current.sizeMib || volume.sizeMib > current.sizeMib;
+    const keepsStoredSize = volume.sizeMib >= current.sizeMib;
     return {
       ...rest,
       sizeMib: keepsStoredSize ? stored.sizeMib : volume.sizeMib,
@@ -117,9 +123,7 @@ export function volumeChanges(state: ClusterState, declared: DeclaredVm): Volume
     const wanted = settings.get(name);
     const differs = wanted !== undefined && !same(wanted, existing?.protection ?? {});
     if (!grows && !differs) return [];
-    // Reset `backup` only if it is set, because older command formats lack this setting.
-    const unset = { ...RESET_PROTECTION, ...(existing?.protection?.backup !== undefined && { backup: null }) };
-    return { name, ...(grows && { sizeMib }), ...(differs && { settings: { ...unset, ...wanted } }) };
+    return { name, ...(grows && { sizeMib }), ...(differs && { settings: { ...RESET_PROTECTION, ...wanted } }) };
   });
 }
 

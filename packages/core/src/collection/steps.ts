@@ -112,12 +112,8 @@ function projectSteps(state: ClusterState, { name, quotas, strategy, approved }:
   const project = findProject(state, name);
   const approve = subtractApprovals(approved, project?.approved);
   const withdraw = subtractApprovals(project?.approved, approved);
-  // Earlier command formats lack the snapshot quota, so a plan includes it only if it is in use.
-  const quotaResources = QUOTA_RESOURCES.filter(
-    (one) => one !== 'snapshotMib' || (quotas[one] ?? project?.quotas[one]),
-  );
   // Null resets the limits that the file omits.
-  const everyQuota = quotaResources.map((one) => [one, { guaranteed: null, maximum: null, ...quotas[one] }]);
+  const everyQuota = QUOTA_RESOURCES.map((one) => [one, { guaranteed: null, maximum: null, ...quotas[one] }]);
   const set: Step = {
     type: 'projectSet',
     name,

@@ -2,8 +2,6 @@
  * Detects planned work during which a host may be unable to renew its lease: a live switch (activating a new NixOS
  * system without a reboot), or an announced loss of quorum. The host takes a longer lease beforehand, which its record
  * shows as `restarting`.
- *
- * `inForce(state, 6)` says that the cluster has reached version 6 of the log's rules (its command format).
  */
 import { hostOf } from '../machine/rollout/guard.ts';
 import type { ClusterState } from '../machine/state/state.ts';

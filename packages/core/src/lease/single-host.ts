@@ -8,10 +8,7 @@
 import type { ClusterState } from '../machine/state/state.ts';
 import { NO_DEADLINE_MS } from '../ports/fence.ts';
 
-/**
- * Whether the cluster has one host, and command format 8 (a version of the log's rules). An older n3xd would not know
- * the two rules.
- */
+/** Whether the cluster has one host. */
 export function isSingleHost(state: ClusterState): boolean {
   return state.hostCount === 1;
 }

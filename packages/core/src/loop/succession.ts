@@ -37,7 +37,6 @@ export class Succession {
     if (step !== undefined) consensus.leaderLost(step);
     this.handOver.tick(consensus, nowMs);
     const { term } = node;
-    // Slow leaders are replaced from command format 6 on.
     const isLate = hasLateGrants && !consensus.isDiskSlow;
     // Another voter has campaigned against the slow leader, and this host refused its vote because it got further
     // entries meanwhile. It campaigns itself now, because leases cannot wait for a timeout.

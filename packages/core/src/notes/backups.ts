@@ -27,9 +27,7 @@ export function targetNotes({ name, settings }: BackupTarget): Note[] {
     sshKeyFile,
   } = settings;
   const loginText = repository.startsWith('/') ? '' : ` and ${credentialsFile ?? sshKeyFile ?? 'its login'}`;
-  // Backups can include the secrets from command format 7 on.
-  const secrets = 'Unless you chose --no-secrets, that key also opens all secrets';
-  const message = `keep a copy of ${keyFile} away from the hosts, with the repository's address${loginText}: nothing can be restored without them. With them, \`n3xctl cluster restore\` brings a lost cluster back. ${secrets}`;
+  const message = `keep a copy of ${keyFile} away from the hosts, with the repository's address${loginText}: nothing can be restored without them. With them, \`n3xctl cluster restore\` brings a lost cluster back. Unless you chose --no-secrets, that key also opens all secrets`;
   const notes: Note[] = [{ code: 'KeepBackupKey', message }];
   if (repository.startsWith('/'))
     notes.push({ code: 'SharedPathNeeded', message: `every host must have the same file system at ${repository}` });

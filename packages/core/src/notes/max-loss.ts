@@ -48,8 +48,7 @@ export function graceProblem(state: ClusterState, spec: VmSpec): string | undefi
   const slackSeconds = maxLossSeconds - longestInterval(maxLossSeconds) - leaseSeconds;
   if (graceSeconds <= slackSeconds) return undefined;
   const effect = graceSeconds + leaseSeconds > maxLossSeconds ? 'never fails' : 'may not fail';
-  const wayOut = 'remove the grace, and let the cluster wait instead: `n3xctl cluster set replica-wait=DURATION`';
-  return `its --host-loss-grace counts against --max-loss, so it ${effect} over by itself: ${wayOut}`;
+  return `its --host-loss-grace counts against --max-loss, so it ${effect} over by itself: remove the grace, and let the cluster wait instead: \`n3xctl cluster set replica-wait=DURATION\``;
 }
 
 /** Notes for a VM that some hosts cannot take, or that would not fail over. */

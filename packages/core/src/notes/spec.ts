@@ -117,10 +117,9 @@ function* failoverStayNotes(state: ClusterState, spec: VmSpec, before?: VmSpec):
   const { failover, placement } = spec;
   if (failover !== 'stay' || before?.failover === 'stay' || state.hostCount < 2) return;
   if (placement.host !== undefined || placement.strategy === 'manual') return;
-  const wayOut = ': --failover off lets them move it, and still waits for a lost host';
   yield {
     code: 'DrainsSkip',
-    message: `with --failover stay, drains and evacuations leave the VM on its host${wayOut}`,
+    message: `with --failover stay, drains and evacuations leave the VM on its host: --failover off lets them move it, and still waits for a lost host`,
   };
 }
 

@@ -31,10 +31,7 @@ export function specOf(object: Vm | VmSet): VmSpec {
   return revision.template;
 }
 
-/**
- * Explains whether and when an image-based guest gets changed ssh keys. Before command format 7, a guest that has
- * booted does not get them.
- */
+/** Explains whether and when an image-based guest gets changed ssh keys. */
 function keysNote(vm: string, before: VmSpec, after: VmSpec): Note {
   const removed = keysWithout(keysOf(before), keysOf(after));
   const keepsText = removed.length === 0 ? 'keeps its keys' : `keeps its login for ${keysText(removed)}`;

@@ -1,6 +1,7 @@
 /**
- * Keeps a VM with its data while an upgrade or a recovery leaves the cluster unsure that another host has that data. `apply` must
- * keep the rules of the older builds meanwhile, so these rules bind those who propose: the leader and the API.
+ * Keeps a VM with its data while an upgrade or a recovery leaves the cluster unsure that another host has that data.
+ * `apply` must keep the rules of the last release meanwhile, so these rules bind those who propose: the leader and the
+ * API.
  */
 import { isAwaited } from '../machine/host/awaited.ts';
 import { whyMustStay } from '../machine/move/moving.ts';
@@ -19,9 +20,9 @@ export interface DoubtedPeer {
 }
 
 /**
- * Finds such a peer. Builds before command format 8 could leave old blocks on it, and only a comparison finds them. A
- * recovery may have lost the entry that marked it as behind. The doubt ends with the owner's membership, because the
- * peer has the only image then.
+ * Finds such a peer. Early releases could leave old blocks on it, and only a comparison finds them. A recovery may have
+ * lost the entry that marked it as behind. The doubt ends with the owner's membership, because the peer has the only
+ * image then.
  */
 export function doubtedPeer(state: ClusterState, volume: VmVolume | StoredVolume): DoubtedPeer | undefined {
   const { peer, name } = volume.mirror ?? {};
@@ -43,8 +44,7 @@ export function doubtedPeerOf(state: ClusterState, vm: Vm): DoubtedPeer | undefi
 export function doubtText(state: ClusterState, { volume, owner, peer }: DoubtedPeer): string {
   if (isAwaited(state, owner))
     return `${peer} may have old data of the volume ${volume}, until ${owner.name} has joined the recovered cluster`;
-  const when = `while ${owner.name} is up`;
-  return `${peer} may have old data of the volume ${volume}, until n3x has compared both images, which it does ${when}`;
+  return `${peer} may have old data of the volume ${volume}, until n3x has compared both images, which it does while ${owner.name} is up`;
 }
 
 /** Why a VM must not leave the host of its data yet, as text to follow its name. Undefined if it may. */

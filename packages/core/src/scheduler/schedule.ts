@@ -52,7 +52,7 @@ export const SCHEDULE_LIMITS: ScheduleLimits = { assignments: 1024, explanations
 
 /** The host from which the VM was taken when that host's lease ended, if it is reachable again. */
 function formerHost(state: ClusterState, { takenFrom }: Vm): Host | undefined {
-  // Without `load`, the record is from an older command format, and does not count.
+  // Without `load`, the record is from an early release, and does not count.
   const host = takenFrom?.load && state.host(takenFrom.hostId);
   return host?.reachable === true ? host : undefined;
 }

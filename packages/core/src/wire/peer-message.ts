@@ -5,7 +5,7 @@ import type { Entry, LogIndex, Message, NodeId, SnapshotMeta, Term } from '../ra
 
 /** The optional field of messages that can tell their receiver of new commits. */
 interface WithCompareAt {
-  /** The index at which the receiver should hash its state. Sent only from command format 7 on. */
+  /** The index at which the receiver should hash its state. */
   readonly compareAt?: LogIndex;
 }
 
@@ -47,7 +47,7 @@ export interface SnapshotAck {
   readonly next: number;
 }
 
-/** Transfers a snapshot, outside of Raft, to a host whose state has diverged. Sent only from command format 7 on. */
+/** Transfers a snapshot, outside of Raft, to a host whose state has diverged. */
 export interface ResyncMessage {
   readonly type: 'resync';
   readonly message: SnapshotChunk | SnapshotAck;
@@ -68,7 +68,7 @@ export interface MembersMessage {
   readonly type: 'members';
   readonly index: number;
   readonly members: readonly PeerAddress[];
-  /** The members that may lead. Only in a cluster that confines its agents, so older builds never get it. */
+  /** The members that may lead. Only in a cluster that confines its agents. */
   readonly leaders?: readonly NodeId[];
   /** The receiver uses a relay. `members` then has only the relays. */
   readonly isRelayed?: true;
@@ -81,9 +81,9 @@ export interface LeaseRenewMessage {
   readonly bootId: string;
   /** Numbers the requests of this run. */
   readonly sequence: number;
-  /** A write to the host's log has been waiting for long. Sent only from command format 6 on. */
+  /** A write to the host's log has been waiting for long. */
   readonly isDiskSlow?: true;
-  /** Its n3xd gets too little processor time. Sent only from command format 7 on. */
+  /** Its n3xd gets too little processor time. */
   readonly isOverloaded?: true;
   /** The answer to the last `compareAt`. */
   readonly stateHash?: StateHash;
@@ -162,12 +162,12 @@ export interface GrantsMessage {
   readonly grants: readonly { readonly to: NodeId; readonly grant: LeaseGrantMessage }[];
 }
 
-/** Messages between an agent, its relay and the leader. Sent only from command format 6 on. */
+/** Messages between an agent, its relay and the leader. */
 export type RelayMessage = SubscribeMessage | ConfirmMessage | FeedMessage | ReportsMessage | GrantsMessage;
 
 /**
  * A voter that gets its leases late from the leader asks another voter whether it does too. The other answers only if
- * it does. Sent only from command format 6 on.
+ * it does.
  */
 export interface SlowLeaderMessage {
   readonly type: 'slowLeader';

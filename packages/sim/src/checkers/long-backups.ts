@@ -1,6 +1,6 @@
 /**
  * Checks that a long backup job resumes where it was interrupted, and does not delay other jobs. A *step* is a partial
- * backup, from which a later attempt continues. These checks apply from command format 8 on.
+ * backup, from which a later attempt continues.
  */
 import { RENEWALS_MAX } from '@n3x/core/machine/backup/lost-snapshot';
 import { activeJobs } from '@n3x/core/machine/backup/queue';

@@ -79,9 +79,7 @@ function couldReturn(state: ClusterState, { decision }: Vm, run: GuestProcess): 
 function isKeptAway(state: ClusterState, { host: { id }, vm: { name }, takenIndex = 0 }: GuestProcess): boolean {
   const vm = state.vm(name);
   const host = state.host(id);
-  // Before format 8, a return was a new placement. `takenFrom.load` is absent then.
-  if (vm === undefined || host === undefined || (vm.takenFrom?.load === undefined && vm.assignment === null))
-    return true;
+  if (vm === undefined || host === undefined || (vm.takenFrom === undefined && vm.assignment === null)) return true;
   if (host.membership === 'leaving' || host.drain?.mode === 'evacuate' || host.drain?.outcome === 'drained')
     return true;
   if (host.facts?.pools?.some(({ failure }) => failure !== undefined)) return true;

@@ -110,11 +110,6 @@ function stepVm(vm: VmView | null, recorded: RecordedOperation): (VmView | null)
   }
   const result = answer?.type === 'written' ? answer.result : undefined;
   const { command, expected } = operation;
-  // Until all hosts are upgraded, a forced stop or a reset is refused, and has no effect.
-  const isForced = (command.type === 'vmSetPower' || command.type === 'vmRestart') && command.force === true;
-  if (isForced && result?.ok === false && result.error.code === 'N3X_VERSION') {
-    return Number(result.error.details?.['format']) < 7 ? [vm] : [];
-  }
   if (command.type === 'hostRemove') {
     // This also affects its VM: one that is being deleted disappears, and any other stops.
     return vm === null || vm.deleting ? [null] : [{ ...vm, power: 'stopped' }];

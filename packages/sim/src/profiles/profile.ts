@@ -69,8 +69,8 @@ export interface Profile {
   /** Faults at critical moments. */
   readonly aims?: AimedRates;
   /**
-   * The command formats of the older build that the initial hosts run. Each of these hosts is upgraded once. By
-   * default, hosts run the current build, and only `faults` upgrade them.
+   * The command formats of the build that the initial hosts run. Each of these hosts is upgraded once. By default,
+   * hosts run the current build, and only `faults` upgrade them.
    */
   readonly upgradesFrom?: FormatRange;
   /** Additional hosts that follow without a vote. */

@@ -47,7 +47,6 @@ const save: RequestMaker = ({ state, repository, pick, random }) => {
   const { name = 'db-0', volumes = [] } = pick([...state.vms()]) ?? {};
   // Now and then, a user changes whether the second volume is saved.
   const [, second] = volumes;
-  // `inForce(state, 8)` tests whether the cluster has reached command format 8.
   if (second !== undefined && random.below(3) === 0)
     return { type: 'volumeSet', uid: second.uid, changes: { backup: second.protection?.backup === false } };
   if (random.below(4) === 0) return { type: 'backupExport', name };

@@ -93,7 +93,6 @@ export class BackupFeature implements WorkloadFeature {
     this.#users = new SimulatedUsers(world, this.#random.fork('users'), trace, {
       name: 'backups',
       pauseMs: 300,
-      /** Users act only from command format 6 on. */
       choose: (state, _through, pick) => [this.#request(state, pick) ?? []].flat(),
       text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,
     });

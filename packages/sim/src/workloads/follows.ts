@@ -171,9 +171,7 @@ export class FollowFeature implements WorkloadFeature {
   #choose(hostState: ClusterState, pick: PickRandom): Command[] {
     const state = this.#stage === 'load' ? hostState : (this.#state() ?? hostState);
     const follow = state.table('follow').get(FOLLOW_NAME);
-    if (follow === undefined)
-      // The setting `rollback` exists since command format 8.
-      return [followCreateCommand(this.#random, pick([undefined, undefined, 'all']))];
+    if (follow === undefined) return [followCreateCommand(this.#random, pick([undefined, undefined, 'all']))];
     if (this.#stage !== 'load') return this.#helpToFinish(state, follow);
     const roll = this.#random.below(100);
     if (roll < 25) return follow.paused ? [{ type: 'followResume', name: FOLLOW_NAME }] : neededApproval(state, follow);

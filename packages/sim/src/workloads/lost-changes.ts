@@ -150,7 +150,7 @@ export class LostChangeFeature implements WorkloadFeature {
 
   /**
    * Saves the state, and schedules the stop of all daemons and the restore. Ends the scenario instead if there is no
-   * leader, or before command format 7.
+   * leader.
    */
   #save(world: World, trace: Trace): void {
     const state = world.leader?.loop?.state;

@@ -171,11 +171,8 @@ export class MirrorCopyFeature implements WorkloadFeature {
     new SimulatedUsers(this.#world(), this.#random, trace, {
       name: 'mirror-copies',
       pauseMs: 200,
-      choose: (state, _through, pick) => {
-        if (this.#isOver) return deleteFailedClones(state);
-        // These requests need command format 7.
-        return chooseRequests(state, pick, this.#random);
-      },
+      choose: (state, _through, pick) =>
+        this.#isOver ? deleteFailedClones(state) : chooseRequests(state, pick, this.#random),
       text: ({ type, ...fields }) => `asks for ${type} ${JSON.stringify({ ...fields, spec: undefined })}`,
     }).start();
   }

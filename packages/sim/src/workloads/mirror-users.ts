@@ -27,7 +27,7 @@ export function nextRequest(
   const vm = state.vm(name);
   const host = pick([...state.hosts()]);
   const detached = pick([...state.table('volume').all()].filter(({ deleting }) => deleting !== true));
-  // Wait until all hosts report their mirrored pools, which they can only do from command format 5 on.
+  // Wait until all hosts report their mirrored pools.
   if (host === undefined || [...state.hosts()].some((one) => one.settings.pools && !poolEngine(one, 'rbd')))
     return undefined;
   if (vm === undefined) {

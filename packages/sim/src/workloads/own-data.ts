@@ -126,8 +126,6 @@ export class OwnDataFeature implements WorkloadFeature {
     host.driver.place(name, name, true, `/nix/store/${spec.source.ref}`);
     // An adopted guest cannot fail over, because no fencing watchdog knows its current process.
     const { maxLossSeconds: _, ...rest } = spec;
-    const placement = { ...spec.placement };
-    const failover = 'off';
-    return { type: 'vmAdopt', ...guest, spec: { ...rest, failover, placement }, hostId: host.id };
+    return { type: 'vmAdopt', ...guest, spec: { ...rest, failover: 'off' }, hostId: host.id };
   }
 }

@@ -7,7 +7,7 @@ import { drainProgress } from '@n3x/core/control/drain-progress';
 import type { Command } from '@n3x/core/machine/command';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import { olderSourceProblem } from '@n3x/core/machine/move/older-source';
-import { atItsData, dataHostIds } from '@n3x/core/machine/move/parked';
+import { atItsData } from '@n3x/core/machine/move/parked';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { DRAIN_PARALLEL, DRAIN_PARALLEL_MAX } from '@n3x/core/model/host/drain';
 import { moveTargetId } from '@n3x/core/model/move/move';
@@ -133,9 +133,7 @@ async function migrateVm(call: Call<'migrateVm'>): Promise<RouteResult<'migrateV
   // A VM without a host counts as being on the host that has its data.
   const vm = atItsData(before, knownVm(before, name));
   if (vm.assignment === null) {
-    const message = dataHostIds(vm).some((id) => before.host(id) !== undefined)
-      ? `VM ${name} has only its data on a host, and moving that needs a newer n3xd on every host: finish the upgrade, or start the VM first`
-      : `VM ${name} is not on any host: \`n3xctl vm explain ${name}\` says where it would go`;
+    const message = `VM ${name} is not on any host: \`n3xctl vm explain ${name}\` says where it would go`;
     throw new N3xError('N3X_REFUSED', message, { details: { name } });
   }
   const held = whyHeld(before, vm);

@@ -142,8 +142,7 @@ async function snapshotVm(call: Call<'snapshotVm'>): Promise<RouteResult<'snapsh
 
 /**
  * Returns the field `restart` for a restore command, if it was requested and the VM runs. So only a running VM needs
- * the rights to stop and start it. Before command format 8 the field is left out, and the refusal for a running VM says
- * how to stop it.
+ * the rights to stop and start it.
  */
 function restartOf(vm: Vm | undefined, isAsked = false): { restart?: true } {
   // A VM that is stopping for a restore counts as running, because a retry must repeat the command of its first

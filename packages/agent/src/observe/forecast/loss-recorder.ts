@@ -52,7 +52,7 @@ export class LossRecorder {
     const { state } = shell;
     for (const loss of lossesIn(state, changes)) {
       const { id, name } = loss.host;
-      // Only voters track the loss of another host, and only from command format 5.
+      // Only voters track the loss of another host.
       if (id === hostId || state.host(hostId)?.membership !== 'voter') continue;
       if (this.#recording.has(id) || this.#recording.size >= LOSSES_MAX) continue;
       if (Date.now() - loss.event.atMs > LOSS_AGE_MAX_MS) continue;

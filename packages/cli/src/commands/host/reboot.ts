@@ -4,7 +4,7 @@ import type { HostPowerView } from '@n3x/core/api/power-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
-import { isDisposable, isHostBound } from '@n3x/core/model/volume/vm-data';
+import { isHostBound } from '@n3x/core/model/volume/vm-data';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { CommandFailure, Interrupted, reportOf } from '../../output/error-report.ts';
 import { freezesSoon, KILLED_FROZEN } from '../../output/frozen-text.ts';
@@ -96,10 +96,7 @@ function staysOnHost(vm: VmView): boolean {
   if (host === vm.hostName || (host === undefined && strategy === 'manual')) return true;
   // Data that cannot move binds a VM too. If the places of its data are not known, assume that for a VM from a flake,
   // unless it is disposable.
-  return (
-    vm.spec.failover === 'stay' ||
-    (vm.dataPlaces === undefined ? vm.spec.source.kind === 'flake' && !isDisposable(vm) : isHostBound(vm))
-  );
+  return vm.spec.failover === 'stay' || isHostBound(vm);
 }
 
 /**

@@ -49,7 +49,7 @@ function dueBackupRequest(
   backups: readonly BackupJob[],
 ): BackupCommand<'backupDue'> | undefined {
   const schedules = [...state.table('backupschedule').all()].filter(({ settings }) => settings.target === target);
-  // A recent backup blocks the next one. Before command format 8, any active backup does.
+  // A recent backup blocks the next one.
   const blocksNext = ({ createdAtMs }: BackupJob) => Math.abs(wallMs - createdAtMs) < PREVIOUS_WAIT_MS;
   if (schedules.length === 0 || backups.some(blocksNext)) return undefined;
   // A host runs at most `BACKUPS_MAX` backups per target, and the last of these places never goes to a large (first or

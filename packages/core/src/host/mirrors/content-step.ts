@@ -45,7 +45,7 @@ function writeStep(state: ClusterState, { volume, vm, place: { hostId } }: Mirro
   }
   const image = vm === undefined ? null : volumeImageOn(state, vm, label, hostId);
   if (image === null) return { work };
-  return image !== undefined ? { work: { ...work, from: { image } } } : {};
+  return image === undefined ? {} : { work: { ...work, from: { image } } };
 }
 
 /**

@@ -30,10 +30,7 @@ interface Resource extends Mirrored {
   readonly drbd: ObservedDrbd;
 }
 
-/**
- * Returns this host's DRBD configuration, or undefined while it is incomplete. Comparing images needs command format 8
- * (a version of the log's rules).
- */
+/** Returns this host's DRBD configuration, or undefined while it is incomplete. */
 function setupOf({ members, drbd }: Mirror, hostId: number): DrbdSetup | undefined {
   const node = members.findIndex((one) => one.hostId === hostId);
   const address = members[node]?.address;

@@ -4,8 +4,7 @@
  *
  * A "part" is one volume of a snapshot. A "target" is a host that must fetch a snapshot, and a "holder" is one that has
  * it. A "view" is a snapshot that takes no space, is not durable, and can end at any time. A "line" is the history of a
- * volume, which continues across restores and failovers. `inForce(state, n)` says that the cluster has reached version
- * n of the log's rules (its command format).
+ * volume, which continues across restores and failovers.
  */
 
 import { activeJobs } from '../../machine/backup/queue.ts';
@@ -237,7 +236,6 @@ function fetchAction(input: SnapshotInput, snapshot: Snapshot): SnapshotAction |
       ...(base === undefined ? {} : { base }),
     };
   });
-  // Before format 8, no `compareMs` is set, because an older n3xd could not read the resulting replica.
   const vm = snapshot.purpose === 'replica' ? volumesOf(state, snapshot)[0]?.vm : undefined;
   const plan = vm && replicaPlan(state, vm);
   return {

@@ -28,9 +28,7 @@ function problemOf({ input, lost }: Pass, vm: Vm): string | undefined {
   const changes = lost.get(vm.uid);
   if (changes === undefined) return volumesDifferProblem(vm);
   const host = input.state.host(input.hostId)?.name ?? '';
-  const upgradeHint = '';
-  if (changes !== 'unsure')
-    return changes.volumes && foundVolumesText(vm, { host, volumes: changes.volumes }) + upgradeHint;
+  if (changes !== 'unsure') return changes.volumes && foundVolumesText(vm, { host, volumes: changes.volumes });
   if (input.volumes.observed === null) return undefined;
   return `its guest has used a volume that the cluster has not recorded for it, and ${host} cannot read it: repair its pool`;
 }

@@ -10,7 +10,7 @@ export type VmPortsInUse = Extract<Command, { type: 'vmPortsInUse' }>;
 
 /**
  * Returns the report for a VM whose last start failed on such ports. Undefined if the user chose the ports, because
- * then only the user can solve it. The report needs command format 3 (a version of the log's rules).
+ * then only the user can solve it.
  */
 export function portsInUse(
   vm: Vm,

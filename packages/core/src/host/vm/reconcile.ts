@@ -26,7 +26,7 @@ export function reconcile(input: ReconcileInput): Reconciliation {
   for (const vm of state.vmsOnHost(hostId)) reconcileAssigned(pass, vm);
   for (const vm of state.vmsMovingTo(hostId)) reconcileIncoming(pass, vm);
   for (const found of observed) reconcileObserved(pass, found);
-  // Report the changes that a recovery has lost, once the host is sure of them and the cluster has command format 7.
+  // Report the changes that a recovery has lost, once the host is sure of them.
   for (const changes of pass.lost.values()) if (changes !== 'unsure') pass.result.dataFound.push(changes);
   reportGuestsCompared(pass);
   pass.result.unwanted.push(...unwantedBuilds(state, hostId, inFlight));

@@ -127,7 +127,7 @@ function lostChangesOf(host: HostDisks, vm: Vm, guest: Guest): LostChanges | und
   const isReported = startedGeneration <= (vm.lostGeneration ?? 0);
   if (!isReported && guest.volumes?.some(({ uid }) => isUnrecorded(state, uid) && isUnread(uid))) return 'unsure';
   // A higher generation or restart count on the host proves a loss only if the report makes the state catch up with it.
-  // That needs the assigned host, and command format 7 (a version of the log's rules).
+  // That needs the assigned host.
   const catchesUp = vm.assignment?.hostId === hostId;
   const isAhead = Math.max(builtGeneration, startedGeneration) > vm.generation || restarts > vm.restarts;
   const used = existingVolumesOf(host, vm, guest);

@@ -14,8 +14,7 @@ import { backupsOf } from './record.ts';
 /** The ids of the snapshots that active jobs read, or compare with. */
 export function snapshotsInUse(state: ClusterState, jobs = activeJobs(state)): Set<string | undefined> {
   const ids = jobs.flatMap(({ snapshot, saved, target }) => {
-    // `saved` is the VM as it was at the request. `good` is its last good backup in each target. Bases count as in use
-    // from command format 6 on.
+    // `saved` is the VM as it was at the request. `good` is its last good backup in each target.
     const good = state.vm(saved?.name)?.backups?.good.find((one) => one.target === target);
     return [snapshot, good?.base];
   });
@@ -35,7 +34,7 @@ export function idleBases(state: ClusterState, vm: Vm, ending: BackupJob): Snaps
 
 /**
  * Whether another backup to this target is likely to follow: the base is recent, or a schedule selects the VM. A recent
- * base counts because the user's own timer may ask for a backup every day. Before format 6, always true.
+ * base counts because the user's own timer may ask for a backup every day.
  */
 function expectsAnotherBackup(state: ClusterState, vm: Vm, target: string, ageMs: number): boolean {
   if (Math.abs(ageMs) <= OVERDUE_HOURS * 3_600_000) return true;

@@ -3,8 +3,7 @@
  * `job` in its result. A target is a repository of backups. It is untidy while it may hold data that nothing needs.
  *
  * In every command, `on` is the host that must do the job, `hostId` is the host that reports, and `of` is a stored
- * backup. `since(N, ...)` marks a field that is new in command format N. Under an older format, 'omit' leaves the field
- * out, and 'refuse' refuses the command.
+ * backup.
  */
 
 import { z } from 'zod';

@@ -8,7 +8,7 @@ import { BACKUPS_MAX, isReader, RESTORES_MAX } from './turns.ts';
 
 /**
  * Adds violations to `found`. Schedules and active jobs must have their target, and no host may run too many jobs.
- * During a prune, only jobs that read one backup may use the target, and before command format 8 none may.
+ * During a prune, only jobs that read one backup may use the target.
  */
 export function checkBackups(state: ClusterState, found: string[]): void {
   const targets = state.table('backuptarget');

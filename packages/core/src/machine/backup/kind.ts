@@ -1,7 +1,4 @@
-/**
- * Registers the backup commands with the state machine. Each has the command format that introduced it (`since`), who
- * may send it (`needs`: a user's permission, any `host`, or a `server`), and its handler.
- */
+/** Registers the backup commands with the state machine. */
 import { kind } from '../kind.ts';
 import { BACKUP_COMMANDS } from './commands.ts';
 import { applyRestoreInPlace } from './in-place.ts';

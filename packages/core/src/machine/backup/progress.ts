@@ -337,10 +337,9 @@ export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEn
   // Damaged data needs a repair, which may change any slice. So the next check starts from the beginning.
   if (command.isUnreadable) forgetSlices(tx, target);
   const isUntidy = settleLeftoverData(tx, job, command);
-  const isMarked = isUntidy;
-  if (isMarked) markUntidy(tx, target, type === 'prune' ? undefined : hostId);
-  const mayHaveOld = command.ok && (job.schedule !== undefined || isUntidy);
-  if (type === 'backup' && (mayHaveOld || isMarked)) addPrune(tx, target, hostId);
+  if (isUntidy) markUntidy(tx, target, type === 'prune' ? undefined : hostId);
+  const mayHaveOld = command.ok && job.schedule !== undefined;
+  if (type === 'backup' && (mayHaveOld || isUntidy)) addPrune(tx, target, hostId);
   if (type === 'copy' && command.ok) addPrune(tx, target, hostId);
   return done();
 }

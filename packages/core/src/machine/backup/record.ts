@@ -47,10 +47,7 @@ export function failuresOf(vm: Vm): BackupFailure[] {
   return failure === undefined ? [] : [failure, ...otherFailures];
 }
 
-/**
- * Returns the VM's backup record with the failure of `target` set to `message`, or cleared if there is no message.
- * Before command format 6, only the newest failure is kept.
- */
+/** Returns the VM's backup record with the failure of `target` set to `message`, or cleared if there is no message. */
 export function withFailure(tx: Transaction, vm: Vm, target: string, message?: string): VmBackups {
   const { good, schedules } = backupsOf(vm);
   const added = message === undefined ? [] : [{ target, atMs: tx.atMs, message }];

@@ -15,7 +15,6 @@ import { inForce } from '../in-force.ts';
 import { requestSnapshot } from '../snapshot/request.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
-import { disksBeyondVolumes } from '../vm/disk-count.ts';
 import { unknownVm } from '../vm/vm.ts';
 import { withPresentPools } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
@@ -80,7 +79,7 @@ export function capture(
   const pins = (vm.status.built?.pins ?? []).map(({ role: _role, agentId: _agentId, ...pin }) => pin);
   const protections = vmVolumes(vm).flatMap((one) => (one.protection ? { ...one.protection, volume: one.name } : []));
   // The number of disks and shares that are not volumes, and so are missing from the backup.
-  const otherDisks = vm.dataPlaces === undefined ? disksBeyondVolumes(vm) : unsavedPlaces(vm).length;
+  const otherDisks = vm.dataPlaces === undefined ? 0 : unsavedPlaces(vm).length;
   const declared = declarationsOf(vm);
   // An export serves to move a VM, so it includes even the volumes that are excluded from backups.
   const isLeftOut = (volume: VmVolume): boolean => asked.type === 'backup' && isExcludedFromBackups(volume);

@@ -173,8 +173,14 @@ export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupComm
   }
   const refusal = copyRefusal(tx, settings);
   if (refusal !== undefined) return refusal;
-  const since = { createdIndex: tx.index };
-  putSchedule(tx, { kind: 'backupschedule', name, settings, ...since, createdAtMs: tx.atMs, modifiedIndex: tx.index });
+  putSchedule(tx, {
+    kind: 'backupschedule',
+    name,
+    settings,
+    createdIndex: tx.index,
+    createdAtMs: tx.atMs,
+    modifiedIndex: tx.index,
+  });
   const when = `${settings.at.join(', ')} ${settings.timeZone}`;
   tx.event({ kind: 'backupschedule', name }, 'Created', `backs up to ${settings.target} at ${when}`);
   return done();

@@ -47,9 +47,8 @@ function isUndamaged(state: ClusterState, target: string): boolean {
 
 /**
  * Sorts backups, newest first. The backups of one cluster are ordered by log index, because a clock may have jumped.
- * Timestamps only decide how different clusters interleave, and order the backups from before command format 6. A
- * backup comes before its copy, unless its target is damaged. Two snapshots from a repeated job are sorted alike in
- * every target.
+ * Timestamps only decide how different clusters interleave, and order backups without an index. A backup comes before
+ * its copy, unless its target is damaged. Two snapshots from a repeated job are sorted alike in every target.
  */
 export function newestFirst(state: ClusterState, stored: readonly StoredBackup[]): StoredBackup[] {
   const rank = ({ target, original }: StoredBackup): number =>

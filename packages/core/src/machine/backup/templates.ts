@@ -1,6 +1,6 @@
 /**
  * Tracks the backups of templates, which are images made from a VM. Such an image cannot be fetched again from a
- * source, so each backup job also stores the templates on its host that the target lacks. Needs command format 8.
+ * source, so each backup job also stores the templates on its host that the target lacks.
  */
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Listing, StoredBackup } from '../../model/backup/stored-backup.ts';

@@ -27,7 +27,7 @@ export function revisionOfMember(state: ClusterState, vm: Vm): { set: VmSet; rev
 }
 
 /**
- * Returns the pins of a set's revision. A set from before command format 6 has none on record, so the pins of a member
+ * Returns the pins of a set's revision. A set that an early release created has none on record, so the pins of a member
  * are used: preferably a member at this revision, or else one at a revision with the same rebuild count. Members on
  * confined hosts are ignored, because those hosts must not influence what other hosts build.
  */

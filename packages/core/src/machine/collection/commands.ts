@@ -75,10 +75,6 @@ export type Step = z.infer<StepSchema>;
 /** Maximum steps of one object, apart from its new volumes. */
 const STEPS_MAX = 4;
 
-/**
- * Command format 5 has steps only for networks, projects, VMs and sets. The other kinds and `vmProtect` need format 6,
- * and `volumeCreate` needs format 8.
- */
 const stepSchema = z.discriminatedUnion('type', [first, ...others]);
 
 const volumeChangeSchema = z.strictObject({

@@ -85,8 +85,7 @@ export function applyFollowCreate(tx: Transaction, command: FollowCommand<'follo
   const { name } = command;
   const follows = tx.state.table('follow');
   const known = follows.get(name);
-  const defaultRollback = 'failed';
-  const { rollback = known === undefined ? defaultRollback : known.settings.rollback } = command.settings;
+  const { rollback = known === undefined ? 'failed' : known.settings.rollback } = command.settings;
   const settings = { ...command.settings, ...(rollback && { rollback }) };
   if (known !== undefined) {
     const given = command.key === undefined ? undefined : existingKey(tx, command.key);

@@ -110,10 +110,7 @@ function whileIdle(tx: Transaction, follow: Follow, step: FollowControl): Follow
   );
 }
 
-/**
- * Records or clears a problem with fetching or evaluating the branch. Before command format 8, only the first message
- * is kept.
- */
+/** Records or clears a problem with fetching or evaluating the branch. */
 function withTrouble(tx: Transaction, follow: Follow, { message, commit }: ControlOf<'trouble'>): Follow | undefined {
   const { trouble } = follow;
   if (message === undefined) {

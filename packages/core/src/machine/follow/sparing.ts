@@ -14,8 +14,7 @@ import { rolloutOf } from './next.ts';
 
 /** The guests of `steps` that are unwell now. Undefined if there are none. */
 export function unwellIn(state: ClusterState, steps: readonly FollowStep[]): Change['unwell'] {
-  const items = steps.flatMap((step) => step.items);
-  const unwell = items.filter((one) => isUnwell(state, findDeclarable(state, one)));
+  const unwell = steps.flatMap((step) => step.items).filter((one) => isUnwell(state, findDeclarable(state, one)));
   return unwell.length === 0 ? undefined : unwell.map(({ kind, name }) => ({ kind, name }));
 }
 

@@ -74,8 +74,7 @@ function sharedModel(own: Processor, peers: readonly Processor[]): string | unde
 }
 
 /**
- * Chooses the boot state from CPU models alone. Before command format 7, hosts know only each other's models, and not
- * their features.
+ * Chooses the boot state from CPU models alone. That is for a host that has not reported the features of its processor.
  */
 function byModels(own: Processor, peers: readonly Processor[]): BootState {
   const others = peers.filter(({ id, models }) => id !== own.id && models.length > 0);

@@ -42,14 +42,6 @@ export function whyMustStay(
   }
   if (changingPool(state, vm) !== undefined)
     return { reason: 'HasData', message: 'has a volume that moves to another pool, and can move when that is done' };
-  // `dataPlaces` lists where a VM keeps data outside its volumes. Older command formats lack it, so any flake may have
-  // such data.
-  if (vm.dataPlaces === undefined && vm.spec.source.kind === 'flake' && !isDisposable(vm)) {
-    return {
-      reason: 'HasData',
-      message: 'is built from its own flake, which may keep data on its host: upgrade all hosts',
-    };
-  }
   const bound = vm.dataPlaces && hostBoundText(vm);
   if (bound !== undefined) return { reason: 'HasData', message: bound };
   if (vmVolumes(vm).some(({ origin }) => origin !== undefined)) {

@@ -1,7 +1,7 @@
 /**
  * Lets parked VMs move. A VM is parked if it has data on a host but no assignment. A restore leaves a VM parked if it
  * stays stopped or does not fit. For a move, the VM is assigned to the host of its data as a leaving VM, which never
- * starts there. Needs command format 8.
+ * starts there.
  */
 import type { Host } from '../../model/host/host.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';

@@ -1,7 +1,6 @@
 /**
  * Tracks unstarted VMs: those that ran until a drain, an evacuation or a rebalancing stopped them, and that have not
  * started since. A drain is not over until they have started, and a host on which they fail gets no other running VM.
- * Needs command format 6.
  */
 import type { Move, MoveCause } from '../../model/move/move.ts';
 import type { Vm, VmStatus } from '../../model/vm/vm.ts';

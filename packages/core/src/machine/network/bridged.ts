@@ -102,10 +102,7 @@ export function bridgedInterfaceRefusal(state: ClusterState, name: string, spec:
   return undefined;
 }
 
-/**
- * Returns the interfaces that get their addresses from n3x, and not from a router. In a cluster with a command format
- * below 7, an update of a VM cannot change these.
- */
+/** Returns the interfaces that get their addresses from n3x, and not from a router. */
 export function assignedAddresses(state: ClusterState, spec: VmSpec): WantedAddress[] {
   return wantedAddresses(spec).filter(({ network }) => bridgeOf(state, network) === undefined);
 }

@@ -6,7 +6,7 @@
 import { z } from 'zod';
 import { linkParamsSchema, SHAPE_FAILURE_MAX, shapeSecondsSchema } from '../../model/host/shaping.ts';
 import { nameSchema } from '../../model/names.ts';
-import { networkChangesSchema, networkSpecSchema, shapeNameSchema } from '../../model/network/network.ts';
+import { networkChangesSchema, networkSpecSchema } from '../../model/network/network.ts';
 import { seenAddressSchema } from '../../model/network/vm-address.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { INTERFACES_MAX } from '../../model/vm/vm-source.ts';
@@ -33,7 +33,7 @@ export const NETWORK_COMMANDS = [
    */
   z.strictObject({ type: z.literal('networkHosts'), name: nameSchema, createdIndex: z.int().min(1) }),
   /** Gives the links of a VM a profile. With null they follow their networks again. */
-  z.strictObject({ type: z.literal('vmShape'), name: vmNameSchema, shape: shapeNameSchema.nullable() }),
+  z.strictObject({ type: z.literal('vmShape'), name: vmNameSchema, shape: nameSchema.nullable() }),
   /** Changes nothing if the profile exists with the same settings. */
   z.strictObject({ type: z.literal('linkProfileCreate'), name: nameSchema, links: linkParamsSchema }),
   /** Refused while it is in use. */

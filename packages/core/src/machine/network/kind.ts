@@ -1,7 +1,4 @@
-/**
- * Registers the commands and invariants of networks. For each command, `since` is the command format that introduced
- * it, and `needs` says who may send it.
- */
+/** Registers the commands and invariants of networks. */
 
 import { kind } from '../kind.ts';
 import { applyVmAddressesSeen } from './bridged.ts';

@@ -101,7 +101,7 @@ function affectedVmNames(tx: Transaction): string[] {
   return names;
 }
 
-/** Updates the reservations after an entry's changes. Before command format 8, VMs never release their reservations. */
+/** Updates the reservations after an entry's changes. */
 export function settleReservations(tx: Transaction): void {
   const { state } = tx;
   const names = affectedVmNames(tx);

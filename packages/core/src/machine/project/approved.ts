@@ -7,7 +7,7 @@ import type { ProjectCommand } from './commands.ts';
 
 /**
  * Builds a project's approvals by calling `listOf` for each list. Returns undefined if all are empty. An empty list of
- * images is left out, because earlier command formats have no such list.
+ * images is left out.
  */
 export function approvedOf(listOf: (list: keyof Approved) => string[]): Approved | undefined {
   const sources = listOf('sources');

@@ -25,10 +25,7 @@ export const PROJECT_COMMANDS = [
     name: projectNameSchema,
     quotas: quotaChangesSchema,
     strategy: strategySchema.nullable().optional(),
-    /**
-     * Flakes, networks and images to add to the project's approved lists. `withdraw` removes entries. Clusters before
-     * command format 4 refuse both.
-     */
+    /** Flakes, networks and images to add to the project's approved lists. `withdraw` removes entries. */
     approve: approvedSchema.optional(),
     withdraw: approvedSchema.optional(),
     ifModifiedIndex: z.int().optional(),

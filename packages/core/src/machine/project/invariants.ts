@@ -118,11 +118,9 @@ function checkProject(state: ClusterState, name: string, found: string[], change
   if (used.detachedMib !== indexed.detachedMib) found.push(`project ${name}: its detached volumes are counted wrongly`);
   for (const resource of QUOTA_RESOURCES) {
     const { guaranteed = 0, maximum = Number.POSITIVE_INFINITY } = project.quotas[resource] ?? {};
-    // Before command format 6, only the VMs had to stay within a maximum. From then on everything counts, but disk and
-    // snapshots may be over their maximum unless this entry has made that worse.
-    const isExcessForbidden = (): boolean => {
-      return !MAY_EXCEED.includes(resource) || (changes !== undefined && worsensExcess(state, name, resource, changes));
-    };
+    // Disk and snapshots may be over their maximum unless this entry has made that worse.
+    const isExcessForbidden = (): boolean =>
+      !MAY_EXCEED.includes(resource) || (changes !== undefined && worsensExcess(state, name, resource, changes));
     if (used[resource] > maximum && isExcessForbidden())
       found.push(`project ${name} uses ${used[resource]} ${resource}, more than ${maximum}`);
     if (guaranteed > maximum) found.push(`project ${name} is guaranteed more ${resource} than its maximum`);

@@ -83,8 +83,8 @@ function quotaChangeRefusal(state: ClusterState, name: string, before: Quotas, a
       const message = `project ${name} cannot be guaranteed ${amountText(resource, guaranteed)} with a maximum of ${amountText(resource, maximum)}: raise the maximum, or guarantee less`;
       return no(ERROR_CODES.invalid, message, { name, resource });
     }
-    // A failover or an upgrade can leave a project beyond a maximum. Its settings must stay changeable then, so from
-    // command format 6 only a lowered maximum is refused.
+    // A failover or an upgrade can leave a project beyond a maximum. Its settings must stay changeable then, so only a
+    // lowered maximum is refused.
     const isLowered = (maximum ?? 0) < (before[resource]?.maximum ?? Number.POSITIVE_INFINITY);
     if (maximum !== undefined && used[resource] > maximum && isLowered) {
       const message = `project ${name} has ${amountText(resource, used[resource])}, and cannot be given a maximum of ${amountText(resource, maximum)}: delete ${deletableText(state, name, resource)} of it first`;

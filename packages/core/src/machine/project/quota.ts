@@ -147,7 +147,7 @@ export interface DataGrowth {
 
 /**
  * Refuses volumes or snapshots that exceed the quotas of a project. `owner` names their VM, which may be deleted.
- * `messageStart` begins the message. Command formats before 6 have no such limit.
+ * `messageStart` begins the message.
  */
 export function dataQuotaRefusal(
   state: ClusterState,
@@ -245,14 +245,10 @@ export function growthExcesses(
   return excesses(quotas, state.indexes.projectUse(project).used, plus(useOf(after), usedBefore, -1));
 }
 
-/**
- * The message for a VM that may not start because its build exceeds a quota. Before command format 7, a rule of `apply`
- * compares this text.
- */
+/** The message for a VM that may not start because its build exceeds a quota. */
 export function builtOverQuotaText(vmName: string, exceeded: readonly Excess[]): string {
   const project = projectOf(vmName);
-  const wayOut = 'start it again after an admin has run';
-  return `turned out larger than was asked for: ${excessText(project, exceeded)}; ${wayOut}: ${raiseCommand(project, exceeded)}`;
+  return `turned out larger than was asked for: ${excessText(project, exceeded)}; start it again after an admin has run: ${raiseCommand(project, exceeded)}`;
 }
 
 /**

@@ -1,7 +1,6 @@
 /**
  * Applies the steps of the leader's rollout controller that are about VMs. The record of a host that reboots lists in
  * `vms` the VMs that the rollout waits for. `sent` marks a VM that the rollout will not try to move to the host again.
- * These steps need command format 6.
  */
 import { ERROR_CODES } from '../../base/errors.ts';
 import { isProceeding, type Rollout } from '../../model/rollout/rollout.ts';

@@ -1,7 +1,6 @@
 /**
  * Tracks the VMs that a rollout waits for. The record of a host that reboots lists the VMs that were ready on it. The
- * list lasts from the host's turn (its time out of service) until they are ready again and have returned. It needs
- * command format 6.
+ * list lasts from the host's turn (its time out of service) until they are ready again and have returned.
  */
 import type { Host } from '../../model/host/host.ts';
 import type { Rollout } from '../../model/rollout/rollout.ts';

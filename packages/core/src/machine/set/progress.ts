@@ -86,10 +86,7 @@ function isUndisturbed(vm: Vm): boolean {
   return vm.revision === undefined || vm.revision.state === 'ready';
 }
 
-/**
- * Whether the VM was available at its host's last report, even if that host is unreachable now. Always false before
- * command format 6.
- */
+/** Whether the VM was available at its host's last report, even if that host is unreachable now. */
 function wasAvailable(vm: Vm): boolean {
   if (vm.assignment === null || !isUndisturbed(vm)) return false;
   return vm.status.phase === 'running';

@@ -38,7 +38,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { agentRefusal } from '../vm/agent-refusal.ts';
 import { cpuRefusal } from '../vm/cpu-refusal.ts';
-import { inPlaceRefusal } from '../vm/in-place.ts';
+import { inPlaceRefusal, setFailoverRefusal } from '../vm/in-place.ts';
 import { templateMacRefusal } from '../vm/macs.ts';
 import { ACCESS_KEPT_SINCE, accessMisfit, keptAccessText, withPresentAccess } from '../vm/rollback.ts';
 import { changedSettings } from '../vm/spec-changes.ts';
@@ -195,12 +195,9 @@ export function applyVmSetUpdate(tx: Transaction, command: VmSetCommand<'vmSetUp
     tx.event(aboutSet(set.name), 'Changed', `at most ${maxUnavailable} unavailable at once, on failure ${onFailure}`);
     return done();
   }
-  // Check the change as for a VM that has a host. The assignment is a dummy.
-  const refusal = inPlaceRefusal(
-    tx.state,
-    { name: set.name, spec: currentRevision.template, assignment: { hostId: 1, epoch: 1 } },
-    template,
-  );
+  const refusal =
+    inPlaceRefusal(tx.state, { name: set.name, spec: currentRevision.template }, template) ??
+    setFailoverRefusal(set.name, currentRevision.template, template);
   if (refusal !== undefined) return refusal;
   const templateError =
     templateRefusal(tx.state, set.name, template) ??

@@ -82,8 +82,6 @@ function blockerOf(state: ClusterState, set: VmSet, stopping: readonly string[],
  * Why `vms` may not stop together; undefined when they may. A VM that is not ready anyway may always stop.
  * `countsAsDown`: whether another member counts as unavailable although it is ready, by default because its move has
  * begun. `isUp`: whether one of `vms` is ready.
- *
- * Before command format 6, sets never block planned work.
  */
 export function spareBlocker(
   state: ClusterState,

@@ -127,8 +127,7 @@ export function chooseFailover(
   }
   const others = [...state.hosts()].filter((one) => !replica.hosts.includes(one) && one !== from);
   const problems: string[] = [];
-  // Prefer standby hosts that already hold the VM's runner. There are none before command format 6, so earlier formats
-  // keep their order.
+  // Prefer standby hosts that already hold the VM's runner.
   const readyFirst = (hosts: readonly Host[]): Host[] =>
     hosts.toSorted((a, b) => Number(isReadyOn(vm, b.id)) - Number(isReadyOn(vm, a.id)));
   for (const target of host === undefined ? [...readyFirst(replica.hosts), ...readyFirst(others)] : [host]) {

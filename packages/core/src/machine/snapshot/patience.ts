@@ -63,7 +63,7 @@ export function waitForHost(state: ClusterState, vm: Vm, ageOf: AgeOf): Wait | u
     cause,
   });
   // The host may have stayed reachable after the lease ended, without being able to run the VM. The wait starts at the
-  // later of the two events. Before command format 8, the log does not say when the lease ended.
+  // later of the two events.
   const sinceMs = Math.max(vm.leaseEndedAtMs ?? 0, host.reachableSinceMs);
   // `trouble` is set when the host counts as unreachable although its messages reach the leader.
   const hostWait =

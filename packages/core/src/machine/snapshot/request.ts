@@ -81,8 +81,7 @@ function abilityProblem(state: ClusterState, { place, pool }: VmVolume, runs: bo
   if (abilities.snapshots === 'none')
     return `${where} cannot take snapshots: ${abilities.note ?? `it is on ${abilities.backend}`}`;
   if (abilities.snapshots === 'instant' || !runs) return undefined;
-  const problem = 'has no instant snapshots for replicas and schedules: schedule backups';
-  return `${where} is on ${abilities.backend}, which ${problem}, or use ${BETTER_POOL}`;
+  return `${where} is on ${abilities.backend}, which has no instant snapshots for replicas and schedules: schedule backups, or use ${BETTER_POOL}`;
 }
 
 /**

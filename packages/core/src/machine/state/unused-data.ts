@@ -1,6 +1,6 @@
 /**
- * Indexes the volume images that no guest writes to any more: replaced volumes, and the old copies of moved ones. From
- * command format 8 on, they count with the size of their data, not their full size.
+ * Indexes the volume images that no guest writes to any more: replaced volumes, and the old copies of moved ones. They
+ * count with the size of their data, not their full size.
  */
 import { type StoredVolume, usedMib, type VmVolume } from '../../model/volume/volume.ts';
 

@@ -1,7 +1,4 @@
-/**
- * Schemas of the log's commands about VMs: the requests of users, the reports of hosts, and the leader's failover.
- * `since(N, ...)` marks a field that exists from command format N on.
- */
+/** Schemas of the log's commands about VMs: the requests of users, the reports of hosts, and the leader's failover. */
 
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';

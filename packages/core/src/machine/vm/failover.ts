@@ -62,7 +62,7 @@ function unassignLostVm(tx: Transaction, vm: Vm, from: string, isPlanned: boolea
 export function awaitsBoot(vm: Vm, { guestsOff, reachable, drain, membership }: Host): boolean {
   if (membership === 'leaving' || membership === 'lost') return false;
   if (guestsOff !== true || reachable || drain?.mode === 'evacuate') return false;
-  if (vm.dataPlaces !== undefined && isHostBound(vm)) return !vm.deleting;
+  if (isHostBound(vm)) return !vm.deleting;
   return !vm.deleting && vm.moving === undefined && vmVolumes(vm).some(({ mirror }) => mirror === undefined);
 }
 

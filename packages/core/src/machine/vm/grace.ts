@@ -13,7 +13,6 @@ import type { ClusterState } from '../state/state.ts';
  * host's guests are known to be off.
  */
 export function graceSecondsOf(vm: Vm, { drain, guestsOff }: Pick<Host, 'drain' | 'guestsOff'>): number {
-  // Before format 6 no VM ran during its grace, so an evacuation could skip it.
   const isWaived = drain?.isOff === true;
   return isWaived || guestsOff === true ? 0 : Math.max(vm.spec.hostLossGraceSeconds ?? 0, vm.formerGraceSeconds ?? 0);
 }

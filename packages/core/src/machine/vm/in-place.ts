@@ -21,7 +21,7 @@ import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { volumeSpecs } from '../volume/volumes.ts';
 
-type Existing = Pick<Vm, 'name' | 'spec' | 'assignment' | 'volumes'>;
+type Existing = Pick<Vm, 'name' | 'spec' | 'volumes'>;
 
 /** Why an existing VM cannot change to this spec in place. */
 export function inPlaceRefusal(
@@ -38,7 +38,6 @@ export function inPlaceRefusal(
       : problem;
   const problem =
     withSetAdvice(bootProblem(vm, spec) ?? volumeListProblem(state, vm, spec, isRollback)) ??
-    failoverProblem(vm, spec, isSet) ??
     networkProblem(state, vm, spec) ??
     withSetAdvice(volumeFieldProblem(vm, spec, isRollback));
   return problem === undefined ? undefined : no(ERROR_CODES.refused, problem, { name: vm.name });
@@ -141,15 +140,13 @@ function addingCommand(
   return `volume create ${vm} ${(fs ?? pool ?? image ?? bus ?? keep) ? longForm : given.map(([, value]) => value).join(':')}`;
 }
 
-function failoverProblem(
-  { name, spec: before, assignment }: Existing,
-  spec: VmSpec,
-  isSet: boolean,
-): string | undefined {
-  if (assignment === null || isFenced(before) === isFenced(spec)) return undefined;
+/** A single VM can change its failover, as `update.ts` decides. A set cannot. */
+export function setFailoverRefusal(name: string, before: VmSpec, spec: VmSpec): Verdict | undefined {
+  if (isFenced(before) === isFenced(spec)) return undefined;
   const currentFailover = vmFailover(before);
-  const wayOut = isSet ? setAdvice(name, before, spec, `--failover ${vmFailover(spec)}`) : 'upgrade all hosts';
-  return `${name} was started under failover ${currentFailover}, which cannot change while it has a host: use --failover ${currentFailover}, or ${wayOut}`;
+  const wayOut = setAdvice(name, before, spec, `--failover ${vmFailover(spec)}`);
+  const message = `${name} was started under failover ${currentFailover}, which cannot change while it has a host: use --failover ${currentFailover}, or ${wayOut}`;
+  return no(ERROR_CODES.refused, message, { name });
 }
 
 /** Checks that the networks whose addresses n3x assigns exist, if they change. */

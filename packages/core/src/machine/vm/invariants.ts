@@ -8,6 +8,7 @@ import { moveOf, moveTargetId } from '../../model/move/move.ts';
 import type { ObjectChange } from '../../model/object.ts';
 import { assignedAt } from '../../model/vm/frozen.ts';
 import type { Vm } from '../../model/vm/vm.ts';
+import { hasOwnCode } from '../../model/volume/vm-data.ts';
 import { checkVmAddresses } from '../network/invariants.ts';
 import { Owners } from '../owners.ts';
 import { checkVmPlacement } from '../placement/invariants.ts';
@@ -225,6 +226,8 @@ function checkMove(state: ClusterState, vm: Vm, found: string[]): void {
 export function checkVmStep(state: ClusterState, changes: readonly ObjectChange[], found: string[]): void {
   for (const { object, before, index } of changes) {
     if (object?.kind !== 'vm') continue;
+    if (hasOwnCode(object.spec) && object.dataPlaces === undefined)
+      found.push(`${object.name} has Nix code of its own, but no list of places`);
     checkVmAddresses(state, object, found);
     checkSetStep(state, object, changes, found);
     checkVmVolumes(object, index, found);

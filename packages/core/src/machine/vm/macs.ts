@@ -33,10 +33,7 @@ export function macRefusal(state: ClusterState, name: string, spec: VmSpec): Ver
   return no(ERROR_CODES.conflict, message, { name, mac: taken.mac });
 }
 
-/**
- * Whether an interface that stays on its network gets a different chosen MAC. Before command format 7, moving such an
- * interface to another position counts too.
- */
+/** Whether an interface that stays on its network gets a different chosen MAC. */
 function changesMac(before: VmSpec, after: VmSpec): boolean {
   const old = interfacesOf(before);
   const next = interfacesOf(after);

@@ -49,7 +49,7 @@ export function canRollBack({ revision, revisions }: Vm): boolean {
 export function storeOutgrown(tx: Transaction, next: Vm, host: Host, lack: string): Vm {
   const about = { kind: 'vm', name: next.name } as const;
   // `dataPlaces` still describes the earlier builds, with which a stopped VM may have run and written data.
-  const hadData = next.dataPlaces !== undefined && isHostBound(next);
+  const hadData = isHostBound(next);
   const hasNeverRun = isUnstarted(next) && next.status.startedAgain === undefined && !hadData;
   if (!hasNeverRun && (next.status.pid !== undefined || !needsNoHostData(next))) {
     tx.event(about, 'Overcommitted', `stays on ${host.name}, although ${lack}`, 'warning');

@@ -28,7 +28,6 @@ import type { Transaction } from '../state/transaction.ts';
 import { policiesAffectedByRename } from '../user/policy-names.ts';
 import { done, no, staleRequestRefusal, type Verdict } from '../verdict.ts';
 import type { VmCommand } from './commands.ts';
-import { mayHaveUnmanagedDisks } from './disk-count.ts';
 import { findSourceVm, type NamedDraft } from './new-name.ts';
 
 type Rename = VmCommand<'vmRename'>;
@@ -54,17 +53,11 @@ function directoryProblem(vm: Vm): string | undefined {
 
 /** Why the VM cannot get another name, however long the user waits. */
 function permanentProblem(vm: Vm): string | undefined {
-  const { name, memberOf, spec } = vm;
+  const { name, memberOf } = vm;
   if (memberOf !== undefined)
     return `the set ${memberOf.set} names its VMs. \`n3xctl vm clone\` makes a single VM from it`;
   if (vm.protected === true) return `it is protected. First run \`n3xctl vm unprotect ${name}\``;
-  if (vm.dataPlaces !== undefined) return directoryProblem(vm);
-  if (spec.disposable === true || !mayHaveUnmanagedDisks(vm)) return undefined;
-  if ((vm.revision?.state ?? 'ready') !== 'ready')
-    return 'n3x does not know the disks of its new build yet. Let it boot first';
-  return spec.source.kind === 'flake'
-    ? `its flake may keep data in its directory. Stop it, run \`n3xctl vm release ${name}\`, rename the directory and the guest in the flake, and run \`n3xctl vm adopt\``
-    : 'a module may keep data in its directory. Copy that to a volume from `n3xctl volume create`, and remove the disk or share from the module';
+  return directoryProblem(vm);
 }
 
 /** Why the VM cannot be renamed right now, mostly because work in progress knows it by its current name. */

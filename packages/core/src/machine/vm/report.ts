@@ -1,7 +1,6 @@
 /**
  * Applies the reports of hosts about their VMs: a new status, the verdict on a new build (a report's `gate`), or a
- * finished removal. `inForce(state, n)` tells whether the cluster has reached command format `n`. Until then the older
- * rule applies.
+ * finished removal.
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
@@ -175,8 +174,8 @@ function recordStatusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: V
 
 /**
  * Whether the VM has this status already. Some messages are worded by the state machine and not by the reporting host,
- * so they can differ between hosts. From command format 7 on, such a status does not count as repeated, unless the VM
- * is leaving and keeps its message anyway.
+ * so they can differ between hosts. Such a status does not count as repeated, unless the VM is leaving and keeps its
+ * message anyway.
  */
 function isRepeated(vm: Vm, status: VmStatus): boolean {
   const keepsMessage = isLeaving(vm) && !vm.deleting;

@@ -114,10 +114,7 @@ function outdatesRunner({ state }: Transaction, earlier: VmSpec, spec: VmSpec): 
   return inForce(state, ACCESS_KEPT_SINCE) && spec.source.kind === 'inline' && needsBuild(earlier, spec);
 }
 
-/**
- * Returns the systemd units that had failed with the last build that was ready. A status lists none before command
- * format 8.
- */
+/** Returns the systemd units that had failed with the last build that was ready. */
 function failedUnitsField({ revision, status }: Vm): { failedUnitsBefore?: string[] } {
   const wasReady = revision === undefined || revision.state === 'ready';
   const failedUnitsBefore = wasReady ? status.failedUnits : revision.failedUnitsBefore;
@@ -167,6 +164,6 @@ export function withSpec(tx: Transaction, before: Vm, next: NextBuild): Vm {
     },
     revisions: appendRevision(vm.revisions ?? [], toPastRevision(vm, failure)),
   };
-  // From command format 8 on, marks the revision as cold if the VM is off: it is not built yet, and has no process.
+  // Marks the revision as cold if the VM is off: it is not built yet, and has no process.
   return withColdMarkAfterUpdate(before, changed);
 }

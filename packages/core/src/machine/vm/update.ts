@@ -101,9 +101,8 @@ function fitRefusal(state: ClusterState, before: Vm, after: Vm): Verdict | undef
 }
 
 /**
- * Refuses to turn fencing on or off when that is unsafe, or when the host's fencing watchdog does not work. Before
- * command format 8, a process keeps the rule that it was started under, so the host must have confirmed that no process
- * runs.
+ * Refuses to turn fencing on or off when that is unsafe, or when the host's fencing watchdog does not work. It is
+ * turned on only if the host has confirmed the watchdog, or that no process runs.
  */
 function fencingChangeRefusal(state: ClusterState, vm: Vm, { spec, isFenceConfirmed }: NextBuild): Verdict | undefined {
   const { name, assignment } = vm;
@@ -169,7 +168,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
     // retry.
     protectedSpecRefusal(vm, next.spec) ??
     maxLossRefusal(vm, next.spec) ??
-    inPlaceRefusal(tx.state, { ...vm, assignment: null }, next.spec, next.restores !== undefined) ??
+    inPlaceRefusal(tx.state, vm, next.spec, next.restores !== undefined) ??
     (next.restores === undefined ? macChangeRefusal(vm, next.spec) : undefined) ??
     fencingChangeRefusal(tx.state, vm, next);
   if (refusal !== undefined) return { refusal };

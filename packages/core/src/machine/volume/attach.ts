@@ -531,7 +531,7 @@ function fenceRefusal(host: Host | undefined, before: Vm, after: Vm): Verdict | 
   const { name } = before;
   return refused(
     before,
-    `without a volume VM ${name} would fail over, but ${host.name} has no working fencing watchdog (${why}): first run \`n3xctl vm update ${name} --failover ${'off'}\``,
+    `without a volume VM ${name} would fail over, but ${host.name} has no working fencing watchdog (${why}): first run \`n3xctl vm update ${name} --failover off\``,
   );
 }
 

@@ -20,10 +20,6 @@ import {
 } from './volume.ts';
 
 export const VOLUME = kind({
-  /**
-   * In `rules`, `since` is the first command format that has the command. `needs` says who may propose it: a `host`
-   * about itself, or a user with that group of actions.
-   */
   commands: VOLUME_COMMANDS,
   rules: {
     volumesCreated: { needs: 'host', apply: applyVolumesCreated },

@@ -163,7 +163,7 @@ export function applyVolumeDelete(tx: Transaction, command: VolumeCommand<'volum
   if (inUse !== undefined) return no(ERROR_CODES.refused, inUse, { uid });
   const hasNoHost = volume.place === undefined || tx.state.host(volume.place.hostId) === undefined;
   // A host that was removed meanwhile will never report that it has deleted the image, so a repeated request deletes
-  // the record. Before command format 6, a repeated request changed nothing.
+  // the record.
   if (volume.deleting === true && !hasNoHost) return unchanged();
   rescueSnapshots(tx, volume);
   const { moving: _, ...rest } = volume;

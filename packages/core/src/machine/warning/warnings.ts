@@ -112,10 +112,7 @@ export function inMemoryProblem(host: Pick<Host, 'settings' | 'facts'>): string 
   return `a reboot deletes all data in its ${firstFew(places, 4)}, which it keeps in memory: see docs/guides/service.md#what-must-survive-a-reboot`;
 }
 
-/**
- * Returns a message if a VM's volumes differ from its record. Before command format 7, only the VM's status reports
- * this.
- */
+/** Returns a message if a VM's volumes differ from its record. */
 export function differingVolumes(vm: Vm): string | undefined {
   return volumesDifferProblem(vm) ?? (vm.status.reason === VOLUMES_DIFFER ? vm.status.message : undefined);
 }

@@ -79,13 +79,13 @@ export const backupScheduleSchema = z.strictObject({
   settings: scheduleSettingsSchema,
   createdAtMs: z.number(),
   /**
-   * The schedule's backups record this index, so that a later schedule with the same name leaves them alone. Absent
-   * before command format 6.
+   * The schedule's backups record this index, so that a later schedule with the same name leaves them alone. Absent if
+   * an early release created it.
    */
   createdIndex: z.int().min(1).optional(),
   /**
-   * The log index of the schedule's first backup job in command format 7 or later. If a deleted VM has had no backup
-   * since that index, the retention keeps all its backups.
+   * The log index of the first backup job that has recorded it. If a deleted VM has had no backup since that index, the
+   * retention keeps all its backups.
    */
   agingIndex: z.int().min(1).optional(),
   /** The schedule's maintenance tasks. The copy task comes first. */

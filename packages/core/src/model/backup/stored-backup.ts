@@ -13,7 +13,7 @@ export interface StoredBackup {
   readonly clusterId: string;
   /** The moment of its data, by the wall clock of its host. */
   readonly atMs: number;
-  /** The log index of its job. Absent before command format 6. */
+  /** The log index of its job. Absent in the backups of early releases. */
   readonly order?: number | undefined;
   /** Null when a user asked for it. */
   readonly schedule: string | null;

@@ -1,7 +1,4 @@
-/**
- * Schemas of the cluster's record, its settings and its join tokens. `since(n, ...)` marks a field that command format
- * `n` added.
- */
+/** Schemas of the cluster's record, its settings and its join tokens. */
 
 import { z } from 'zod';
 import { hostRoleSchema, overcommitSchema } from '../host/host.ts';

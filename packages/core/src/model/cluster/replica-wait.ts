@@ -1,6 +1,6 @@
 /** The setting `replica-wait`. `machine/snapshot/patience.ts` computes each VM's wait from it. */
 
-/** The wait of a cluster that has not set one, such as one that was made before command format 8. */
+/** The wait of a cluster that has not set one. */
 export const DEFAULT_REPLICA_WAIT_SECONDS = 120;
 
 /** Seconds for which a failover that loses writes waits for the lost host, 0 for none. */

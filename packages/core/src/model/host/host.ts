@@ -1,7 +1,6 @@
 /**
  * Schemas of a host, which is one n3xd with its data directory: its record, the facts that it detects, and its
- * settings. `since(n, 'omit', ...)` marks a field that command format `n` added, and that is left out until the cluster
- * has that format.
+ * settings.
  */
 
 import { z } from 'zod';

@@ -154,7 +154,7 @@ export const imageSchema = z.strictObject({
   moment: momentSchema.optional(),
   /** For an image from the first disk of a VM: the machine that it ran on. */
   machine: imageMachineSchema.optional(),
-  /** For an image from a VM: its backup in each target that has one. From command format 8 on. */
+  /** For an image from a VM: its backup in each target that has one. */
   backups: z
     .array(z.strictObject({ target: nameSchema, id: backupIdSchema }))
     .max(TARGETS_MAX)

@@ -80,7 +80,6 @@ export const moveModeSchema = z.enum(['live', 'cold']);
  * possible.
  */
 export const MOVE_OPTIONS = {
-  /** Before command format 6, every move is offline. So `live` is refused then, and `cold` is just left out. */
   way: moveModeSchema.optional(),
   /** Limits the bandwidth of a live migration. */
   mibPerSecond: z.int().min(1).max(1_048_576).optional(),

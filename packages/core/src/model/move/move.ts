@@ -29,7 +29,7 @@ export type MoveStep = z.infer<typeof moveStepSchema>;
 export const movingSchema = z.discriminatedUnion('cause', [
   /** Preempted by a more important VM. It leaves even if it fits nowhere else. */
   z.strictObject({ cause: z.literal('preempted'), for: vmNameSchema }),
-  /** Its build needs more resources than its host has, so the host does not start it. Since command format 3. */
+  /** Its build needs more resources than its host has, so the host does not start it. */
   z.strictObject({ cause: z.literal('outgrown') }),
   z.strictObject({
     cause: moveCauseSchema,

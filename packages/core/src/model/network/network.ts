@@ -5,9 +5,6 @@
  *
  * A network does not list its addresses. Addresses in use are stored with the VMs, and each released one is a record of
  * its own, so the cost of a request does not depend on their number.
- *
- * `since(n, 'refuse', ...)` marks a value that is refused until the cluster has command format `n`. A fourth argument
- * limits that to the values that it matches.
  */
 
 import { z } from 'zod';
@@ -27,12 +24,6 @@ import {
   VXLAN_MAX,
 } from './network-limits.ts';
 import { type NetworkRule, networkRuleSchema, networkRulesSchema } from './network-rule.ts';
-
-/**
- * The name of a link profile: the latency, bandwidth and loss that traffic shaping imposes. Command formats before 6
- * know only the built-in profiles.
- */
-export const shapeNameSchema = nameSchema;
 
 /** Maximum number of networks of a cluster. */
 export const NETWORK_LIMIT = 1024;
@@ -156,7 +147,7 @@ export const networkSpecSchema = z
     /** Set if the rules are kept but not enforced. */
     open: z.literal(true).optional(),
     /** The link profile with which the guests' traffic is shaped. Only with `link`. */
-    shape: shapeNameSchema.optional(),
+    shape: nameSchema.optional(),
   })
   .superRefine((spec, context) => {
     if (spec.link?.bridge !== undefined) {
@@ -216,7 +207,7 @@ export const networkChangesSchema = z
     trunk: taggedVlansSchema.optional(),
     untagged: z.boolean().optional(),
     /** Null ends the shaping. */
-    shape: shapeNameSchema.nullable().optional(),
+    shape: nameSchema.nullable().optional(),
   })
   .refine((changes) => Object.keys(changes).length > 0, 'name at least one change');
 export type NetworkChanges = z.infer<typeof networkChangesSchema>;

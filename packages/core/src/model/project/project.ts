@@ -105,7 +105,7 @@ export const projectSchema = z.strictObject({
   name: projectNameSchema,
   modifiedIndex: z.int(),
   createdAtMs: z.number(),
-  /** Absent if it was created before command format 6. */
+  /** Absent if an early release created it. */
   createdIndex: z.int().min(1).optional(),
   quotas: quotasSchema,
   /** Placement strategy of VMs that do not name one. Default: the cluster's strategy. */

@@ -44,7 +44,7 @@ export const snapshotPartSchema = z.strictObject({
   fsType: fileSystemSchema,
   /** The name in its file system's label, if the volume was renamed since. */
   madeAs: nameSchema.optional(),
-  /** MiB of data in it. Absent until it was taken, and if it was taken before format 6. */
+  /** MiB of data in it. Absent until it was taken, and if an early release took it. */
   usedMib: z.int().min(0).optional(),
 });
 /** One volume in a snapshot. */

@@ -24,10 +24,7 @@ export const viaSchema = z.enum(['socket', 'tls']);
 
 const shortTextSchema = z.string().max(128);
 
-/**
- * The actor of a proposed command, with the facts for the audit log and for the checks when it is applied. All optional
- * fields need command format 4.
- */
+/** The actor of a proposed command, with the facts for the audit log and for the checks when it is applied. */
 export const stampSchema = actorSchema.extend({
   /** The user whose grants limit the request. */
   user: shortTextSchema.optional(),
@@ -52,10 +49,10 @@ export const stampSchema = actorSchema.extend({
     .optional(),
   /**
    * A hash of the facts in that state that decided which further permissions the command needs, such as the objects
-   * that it deletes. It needs command format 6.
+   * that it deletes.
    */
   reach: z.int().optional(),
-  /** The Git commit for which a follow has made the request. It needs command format 7. */
+  /** The Git commit for which a follow has made the request. */
   commit: shortTextSchema.optional(),
   /**
    * That follow. `seen` is its `modifiedIndex` at the time, and the request takes effect only while that index is

@@ -15,7 +15,7 @@ const changeSchema = z.object({
   type: z.literal('change'),
   index,
   ...requestFields,
-  /** Absent for joins, and in command format 2. */
+  /** Absent for joins, and in the lines of the first release. */
   host: shortTextSchema.optional(),
   command: shortTextSchema,
   requestId: shortTextSchema,

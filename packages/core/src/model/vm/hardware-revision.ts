@@ -7,7 +7,7 @@
 export const FIRST_HARDWARE = 1;
 /** The revision of new VMs. A higher one needs a new command format. */
 export const NEWEST_HARDWARE = 3;
-/** The first revision with a panic device. It needs command format 8. */
+/** The first revision with a panic device. */
 export const PANIC_HARDWARE = 3;
 /** Maximum number of queues of one network card. */
 export const NET_QUEUES_MAX = 64;

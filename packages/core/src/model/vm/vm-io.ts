@@ -5,10 +5,7 @@
 import { z } from 'zod';
 import { DISK_CACHES, DISK_RATE_MAX, FIRST_HARDWARE, NEWEST_HARDWARE } from './hardware-revision.ts';
 
-/**
- * A revision of the virtual hardware. The field needs command format 7, and revisions with a panic device need format
- * 8.
- */
+/** A revision of the virtual hardware. */
 export const hardwareRevisionSchema = z.int().min(FIRST_HARDWARE).max(NEWEST_HARDWARE);
 
 /** The settings for all volumes of a VM. A change restarts it. */

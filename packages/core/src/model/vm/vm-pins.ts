@@ -75,8 +75,8 @@ export function pinsToKeep(vm: Vm): readonly Pin[] | undefined {
 }
 
 /**
- * Adds roles to pins that an older n3x stored without any (before command format 6). Pins whose references the spec
- * does not name belong to its default sources, in order. If there is only one such pin, both roles get it.
+ * Adds roles to pins that an early release stored without any. Pins whose references the spec does not name belong to
+ * its default sources, in order. If there is only one such pin, both roles get it.
  */
 function withRoles(pins: readonly Pin[], spec: VmSpec): readonly Pin[] {
   if (pins.some(({ role }) => role !== undefined)) return pins;

@@ -1,9 +1,6 @@
 /**
  * The schemas for the source of a VM's guest: a flake of the user's, or an inline description for which n3x writes the
  * flake.
- *
- * `since(N, 'refuse', ...)` marks what version N of the log's command format added. A cluster on an older format
- * refuses it.
  */
 
 import { z } from 'zod';

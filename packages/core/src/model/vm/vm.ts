@@ -1,9 +1,6 @@
 /**
  * The record of a virtual machine: what the user requested (`spec`), what the cluster decided and what its host
  * observed (`status`).
- *
- * The command format is the version of the commands in the log. `since(N, ...)` marks what format N added. A cluster on
- * an older format refuses the command (`refuse`), or leaves the value out (`omit`).
  */
 
 import { z } from 'zod';
@@ -189,7 +186,7 @@ export const allocationSchema = z.strictObject({
   hostPorts: z.array(portSchema),
   /** One per interface that is on a network; absent when there are none. */
   addresses: z.array(allocatedAddressSchema).optional(),
-  /** The guest's machine id. Absent for VMs from command formats before 3, which derive it from their host name. */
+  /** The guest's machine id. Absent for VMs of the first release, which derive it from their host name. */
   machineId: z.string().max(36).optional(),
 });
 /** Identifiers that must not collide between VMs. */
@@ -294,7 +291,7 @@ export type VmStatus = z.infer<typeof vmStatusSchema>;
 export const pastRevisionSchema = z.strictObject({
   ...pastRevisionFields,
   spec: vmSpecSchema,
-  /** The MACs and addresses that it had, once an update has changed them. Since command format 7. */
+  /** The MACs and addresses that it had, once an update has changed them. */
   allocation: allocationSchema.pick({ macs: true, addresses: true }).optional(),
 });
 /** A build that the VM ran, or should have run, earlier. */
@@ -344,7 +341,7 @@ export const vmSchema = z.strictObject({
   assignment: assignmentSchema.nullable(),
   /**
    * The exceptions to its ordinary reservation of vCPUs and memory. `released`: it reserves none, and its host does not
-   * start it. `kept`: it is stopped for some work, and keeps them for its next start. Absent before command format 8.
+   * start it. `kept`: it is stopped for some work, and keeps them for its next start.
    */
   room: z.enum(['released', 'kept']).optional(),
   /**
@@ -355,14 +352,11 @@ export const vmSchema = z.strictObject({
     .extend({
       /** A fingerprint of the VM at that time. If it changes, the frozen process is not thawed. */
       wish: z.string(),
-      /** The load of that host at the failover, including this VM. Absent before command format 8. */
+      /** The load of that host at the failover, including this VM. Absent if an early release recorded the failover. */
       load: z.strictObject({ vcpu: z.number(), memoryMib: z.number() }).optional(),
     })
     .optional(),
-  /**
-   * Wall clock of the failover in `takenFrom`, until it gets a host. Its guest has written nothing since. Absent before
-   * command format 8.
-   */
+  /** Wall clock of the failover in `takenFrom`, until it gets a host. Its guest has written nothing since. */
   leaseEndedAtMs: z.number().optional(),
   /** Its previous, longer host-loss grace, which may still apply to the running process; see `machine/vm/grace.ts`. */
   formerGraceSeconds: z.int().min(1).optional(),
@@ -371,7 +365,7 @@ export const vmSchema = z.strictObject({
    * none for it.
    */
   volumes: z.array(vmVolumeSchema).max(VOLUMES_MAX).optional(),
-  /** Where its own Nix code keeps data; see `vm-data.ts`. Absent if it never had such code, and before command format 8. */
+  /** Where its own Nix code keeps data; see `vm-data.ts`. Absent if it never had such code. */
   dataPlaces: z.array(dataPlaceSchema).optional(),
   /** Paths whose volumes were detached since its guest last ran. It must not start with an empty image or share there. */
   detachedPaths: z.array(placePathSchema).optional(),
@@ -487,7 +481,7 @@ export const vmSchema = z.strictObject({
    * may have the wrong disks, keys or ports.
    */
   volumesGeneration: z.int().min(1).optional(),
-  /** Addresses that it has given up. No other VM gets them while its guest may still use them. Since command format 7. */
+  /** Addresses that it has given up. No other VM gets them while its guest may still use them. */
   formerAddresses: z.array(formerAddressSchema).max(FORMER_ADDRESSES_MAX).optional(),
   /** Its last known addresses on networks with a bridge. */
   seenAddresses: z.array(seenAddressSchema).optional(),

@@ -53,7 +53,7 @@ export function unusedVolumes(vm: Pick<Vm, 'volumes' | 'dataPlaces'>): VmVolume[
 }
 
 /**
- * Infers a VM's places from its disk count, which is all that builds before command format 8 reported. Returns
+ * Infers a VM's places from its disk count, which is all that early releases recorded of a build. Returns
  * `UNKNOWN_PLACE` if there may be more disks than the spec has volumes.
  */
 export function placesFromDiskCount({ spec, status }: Pick<Vm, 'spec' | 'status'>): DataPlace[] {
@@ -94,20 +94,9 @@ export function bindingPlaces(vm: VmData): DataPlace[] {
   return vm.spec.disposable === true ? [] : placesOf(vm).filter((place) => storageOf(vm, place) === 'host');
 }
 
-/**
- * Whether a VM's modules may have data on its host that the state does not list, as before command format 8.
- * {@link isHostBound} misses these, because the builds of those formats did.
- */
-export function hasUnlistedData(vm: VmData): boolean {
-  const { spec, dataPlaces } = vm;
-  return dataPlaces === undefined && spec.source.kind === 'inline' && hasOwnCode(spec) && bindingPlaces(vm).length > 0;
-}
-
 /** Whether a VM has data that cannot follow it to another host. */
 export function isHostBound(vm: VmData): boolean {
-  // Before command format 8, the state records no places. Then only a VM from a user's own flake can be bound.
-  if (vm.dataPlaces === undefined) return vm.spec.source.kind === 'flake' && !needsNoHostData(vm);
-  return bindingPlaces(vm).length > 0;
+  return vm.dataPlaces !== undefined && bindingPlaces(vm).length > 0;
 }
 
 /**

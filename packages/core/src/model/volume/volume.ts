@@ -2,7 +2,6 @@
  * Volumes as the cluster records them: their properties, the host with the data, and the last writer.
  *
  * A stamp is a record next to a volume's image. It holds the epoch of the last VM that was started with the volume.
- * `since(N, ...)` marks what version N of the log's command format added.
  */
 
 import { z } from 'zod';
@@ -50,7 +49,7 @@ export const volumeOriginSchema = z.discriminatedUnion('type', [
    */
   z.strictObject({
     type: z.literal('outside'),
-    /** MiB of data that it gets, if known. Absent before command format 8. */
+    /** MiB of data that it gets, if known. */
     dataMib: z.int().min(0).optional(),
   }),
   /** A new volume without a VM. Its host creates it. */
@@ -129,7 +128,7 @@ const commonVolumeFields = {
    * but no VM starts with it.
    */
   origin: volumeOriginSchema.optional(),
-  /** Where its first data came from, for display. Set when `origin` is removed, from command format 6 on. */
+  /** Where its first data came from, for display. Set when `origin` is removed. */
   madeFrom: volumeSourceSchema.optional(),
   /** Set until its host has enlarged the image to `sizeMib`. */
   growing: z.literal(true).optional(),
@@ -218,7 +217,7 @@ export const storedVolumeSchema = z.strictObject({
       snapshot: snapshotIdSchema.optional(),
       /** Wall clock of the older data. The writes after this time are only in this volume. */
       afterMs: z.number(),
-      /** Set if a failover has lost writes: the wall clock of the last one that may be among them. From command format 8 on. */
+      /** Set if a failover has lost writes: the wall clock of the last one that may be among them. */
       untilMs: z.number().optional(),
     })
     .optional(),

@@ -125,7 +125,7 @@ export const warningSchema = z.strictObject({
   /** A later version may have more codes. */
   code: z.string().max(32),
   severity: z.enum(['warning', 'error']),
-  /** The kind of object that it is about. `follow` needs command format 7, and `key` format 8. */
+  /** The kind of object that it is about. */
   kind: kindSchema,
   name: z.string().max(128),
   message: z.string(),

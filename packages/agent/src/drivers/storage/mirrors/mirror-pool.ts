@@ -56,8 +56,7 @@ export class MirrorPool extends MirrorDirectory {
   }
 
   override create(): Promise<void> {
-    const message =
-      'a mirrored pool takes no volumes without a mirror: finish the upgrade of all hosts, and restore a backup into it';
+    const message = 'a mirrored pool takes no volumes without a mirror: choose another pool';
     return Promise.reject(new DriverFailure('Unsupported', message, false));
   }
 }
