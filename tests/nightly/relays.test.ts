@@ -1,4 +1,4 @@
-/** A cluster of the last release with 17 hosts is upgraded under load. Its agents then follow relays. */
+/** A cluster of the last release with 17 hosts is upgraded under load. Its agents follow relays throughout. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { HostView } from '@n3x/core/api/schemas';
 import t from 'tap';
@@ -10,7 +10,7 @@ t.setTimeout(20 * 60_000);
 const cluster = await Cluster.create(3, 'linux');
 t.teardown(() => cluster.destroy());
 const servers = [...cluster.hosts];
-const released = await ReleasedBuild.unpack('b6bebde5', cluster.directory);
+const released = await ReleasedBuild.unpack('5c191af5', cluster.directory);
 for (const server of servers) server.program = released.n3xd;
 await cluster.form();
 const agents = await cluster.addAgents(14, released.n3xd);
@@ -34,7 +34,7 @@ async function allReachable(count: number): Promise<void> {
   });
 }
 
-await t.test('the upgrade loses no write, and then no agent follows the leader', async (t) => {
+await t.test('the upgrade loses no write, and no agent of either build follows the leader', async (t) => {
   const made: string[] = [];
   let isDone = false;
   const load = (async () => {
@@ -43,17 +43,24 @@ await t.test('the upgrade loses no write, and then no agent follows the leader',
       await pause(500);
     }
   })();
-  for (const host of [...agents.slice(7), ...servers, ...agents.slice(0, 7)]) {
-    await host.kill('SIGTERM');
-    host.program = N3XD;
-    await host.start();
-  }
-  await until('all agents follow the other servers', 120_000, async () => {
-    const leader = await cluster.leader();
-    return (await Promise.all(agents.map(relayOf))).every((relay) => relay !== undefined && relay !== leader);
-  }).finally(() => {
+  const upgrade = async (hosts: readonly Host[]): Promise<void> => {
+    for (const host of hosts) {
+      await host.kill('SIGTERM');
+      host.program = N3XD;
+      await host.start();
+    }
+    await until('all agents follow the other servers', 120_000, async () => {
+      const leader = await cluster.leader();
+      return (await Promise.all(agents.map(relayOf))).every((relay) => relay !== undefined && relay !== leader);
+    });
+  };
+  try {
+    await upgrade([...agents.slice(7), ...servers]);
+    await agent.ok(['project', 'create', 'mixed']);
+    await upgrade(agents.slice(0, 7));
+  } finally {
     isDone = true;
-  });
+  }
   await load;
   await allReachable(17);
   t.ok(made.length >= 10, `${made.length} writes`);

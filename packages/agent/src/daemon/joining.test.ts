@@ -52,3 +52,18 @@ t.test('a recovered cluster in format 8 refuses a build that could not read its 
   await t.rejects(join(8), { code: 'N3X_VERSION', message: /has recovered this cluster/ });
   t.ok((await join(9)).ok);
 });
+
+t.test("a host without the cluster's format gets one line, and nothing is proposed", async (t) => {
+  const { state } = new SampleCluster();
+  const command = () => Promise.reject(new Error('it was proposed'));
+  const shell = { state, status: { confState: BOOTSTRAP_CONF_STATE }, command };
+  for (const [low, high] of [
+    [2, 7],
+    [10, 11],
+  ] as const) {
+    await t.rejects(acceptJoin(shell, { ...request, facts: sampleFacts({ commandFormats: [low, high] }) }, 'peer-1'), {
+      code: 'N3X_VERSION',
+      message: `the cluster uses command format 9, but the host reads formats ${low} to ${high}: install the cluster’s n3x version on it`,
+    });
+  }
+});

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { COMMAND_FORMATS } from '../machine/command.ts';
 import { encodeProposal } from '../machine/proposal-codec.ts';
+import { topologyOf } from './relay/topology.ts';
 import { FACTS, SETTINGS, type TestHost, TestWorld } from './test-world.ts';
 
 /** This build's newest format, and that of a later build. */
@@ -107,4 +108,26 @@ t.test('a host takes no state that is older than its rules', async (t) => {
     message: /still uses the old command format/,
     details: { format: NOW },
   });
+});
+
+t.test('in the released format, hosts report formats for which the release gives them relays', async (t) => {
+  const [released] = COMMAND_FORMATS;
+  const world = new TestWorld({}, { ...FACTS, commandFormats: [2, released] });
+  world.run(2_000);
+  world.join(2, { role: 'agent' });
+  const tell = (id: number, commandFormats: [number, number]): void => {
+    const addresses = [`/ip4/127.0.0.1/tcp/${id}`];
+    world
+      .host(id)
+      .loop.handle({ type: 'hostInfo', addresses, settings: SETTINGS, facts: { ...FACTS, commandFormats } });
+    world.run(2_000);
+  };
+  const { state, status } = world.leader.loop;
+  const relayed = () => [...topologyOf(state, status.confState, 1).relayed];
+  t.same([state.host(2)?.facts?.commandFormats, relayed()], [COMMAND_FORMATS, []], 'the release sees it so too');
+  tell(2, [...COMMAND_FORMATS]);
+  t.same([state.host(2)?.facts?.commandFormats, relayed()], [[6, NOW], [2]]);
+  tell(1, [...COMMAND_FORMATS]);
+  t.same(formats(world), [NOW, NOW]);
+  t.same([state.host(2)?.facts?.commandFormats, relayed()], [COMMAND_FORMATS, [2]]);
 });
