@@ -1,5 +1,4 @@
 /** Guests keep and share their sources while the cluster's move on and hosts fail. */
-import { resolveRequest } from '@n3x/sim/commands/run-options';
 import { PROFILES } from '@n3x/sim/profiles/profile';
 import { simulate } from '@n3x/sim/simulator';
 import { WORKLOADS } from '@n3x/sim/workloads/workloads';
@@ -19,15 +18,4 @@ t.test("builds use the cluster's sources, and the same within a set", async (t) 
     }
   }
   t.ok(builds > 100, `${builds} reports of builds were checked`);
-});
-
-t.test('a set from before an upgrade keeps the sources that a host chose', async (t) => {
-  const options = resolveRequest({
-    seed: 700_905,
-    hosts: 5,
-    durationMs: 30_000,
-    profile: 'released',
-    workload: 'sources',
-  });
-  t.equal(simulate(options).violation, undefined);
 });

@@ -3,11 +3,14 @@
  * targets, and test restores. The log may record a task as passed only if it was done, and a failure must raise a
  * warning.
  */
+
+import { selects } from '@n3x/core/machine/backup/due';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningsOf } from '@n3x/core/machine/warning/warnings';
 import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import type { BackupSchedule } from '@n3x/core/model/backup/backup-schedule';
 import type { ObjectChange } from '@n3x/core/model/object';
+import { vmVolumes } from '@n3x/core/model/vm/vm';
 import { Violation } from '../world/observer.ts';
 import type { Repository, RepositoryBackup } from '../world/repository.ts';
 import { rule } from '../world/rule.ts';
@@ -88,6 +91,20 @@ function checkWarned(state: ClusterState, { name, type, schedule = '', target, e
   throw new Violation(BACKUP_CHECKED, `job ${name} (${type}) has failed, and schedule ${schedule} has no warning`);
 }
 
+/**
+ * Checks that a failed test restore of a VM raises a warning, if the schedule still tests that VM and the VM still has
+ * a backup to test.
+ */
+function checkTestWarned(state: ClusterState, schedule: BackupSchedule, name: string, atMs: number): void {
+  const { testDays, target } = schedule.settings;
+  const vm = state.vm(name);
+  if (testDays === undefined || vm === undefined || !selects(schedule, vm) || vmVolumes(vm).length === 0) return;
+  if (!vm.backups?.good.some((one) => one.target === target)) return;
+  const key = `backupschedule/${schedule.name}/test`;
+  if (warningsOf(state, atMs).some((one) => one.key === key && one.code === 'BackupTestFailed')) return;
+  throw new Violation(BACKUP_CHECKED, `a test of ${name} has failed, and schedule ${schedule.name} has no warning`);
+}
+
 /** Returns the times of a VM's passed test restores as one string, for comparison. */
 function passedTests(vm: ObjectChange['object'] | undefined): string {
   const schedules = (vm?.kind === 'vm' && vm.backups?.schedules) || [];
@@ -116,6 +133,9 @@ export function checkMaintenance(
     if (before?.kind === 'backupschedule' && object?.kind === 'backupschedule') checkPassed(before, object, job, facts);
   if (job.state === 'failed' && (job.type === 'copy' || job.type === 'verify')) checkWarned(state, job);
   if (job.type !== 'test') return;
+  const schedule = state.table('backupschedule').get(job.schedule);
+  if (job.state === 'failed' && schedule !== undefined && schedule.settings.target === job.target)
+    checkTestWarned(state, schedule, job.vm ?? '', job.endedAtMs ?? 0);
   const recordsPassedTest = changes.some(({ before, object }) => passedTests(before) !== passedTests(object));
   if ((recordsPassedTest || job.state === 'done') && (job.creates === undefined || !facts.booted.has(job.creates.uid)))
     throw new Violation(BACKUP_CHECKED, `the test of job ${job.name} has passed, but its guest has never run`);

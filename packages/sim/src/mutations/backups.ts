@@ -189,6 +189,10 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     find: 'const subject = { vm, ...(excluded.length > 0 && { volumes }) };',
     replace: 'const subject = { vm };',
   }),
+  bug('failed-test-untold', 'a failed test restore is no warning', BACKUPS, {
+    find: 'else if (vm?.backups !== undefined) noteTest(',
+    replace: 'else if (vm?.backups !== undefined && result.ok) noteTest(',
+  }),
   bug('failed-copy-untold', 'a failed copy is no warning', BACKUPS, {
     find: "return failed && { code: 'BackupCopyFailed',",
     replace: "return undefined && { code: 'BackupCopyFailed',",

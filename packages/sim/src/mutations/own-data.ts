@@ -2,7 +2,6 @@
 import { bug, type Mutation } from './mutation.ts';
 
 const OWN = { workload: 'own-data', profile: 'default', hosts: 3, durationMs: 30_000, budget: 30 } as const;
-const UPGRADED = { ...OWN, profile: 'released' } as const;
 
 /** The planted bugs of S9. */
 export const OWN_DATA_MUTATIONS: readonly Mutation[] = [
@@ -10,7 +9,7 @@ export const OWN_DATA_MUTATIONS: readonly Mutation[] = [
     find: 'return vm.spec.disposable === true ? [] : placesOf(vm)',
     replace: "return vm.spec.disposable === true || vm.spec.source.kind === 'inline' ? [] : placesOf(vm)",
   }),
-  bug('unknown-is-no-data', 'a VM with unknown places may leave its host', UPGRADED, {
+  bug('unknown-is-no-data', 'a VM with unknown places may leave its host', OWN, {
     find: "if (place.obstacle === 'scratch' || (place.readOnly",
     replace: "if (place.type === 'unknown' || place.obstacle === 'scratch' || (place.readOnly",
   }),

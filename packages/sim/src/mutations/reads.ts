@@ -45,6 +45,25 @@ export const READ_MUTATIONS: readonly Mutation[] = [
     { find: 'if (group.index > index) rest.push(group);', replace: 'if (group.index < 0) rest.push(group);' },
   ),
   bug(
+    'read-waits-for-ever',
+    'a read that no leader confirms waits beyond its deadline',
+    { budget: 20, workload: 'reads' },
+    {
+      find: 'const code = expiryCode(read, view);',
+      replace: 'const code = read.id === undefined ? expiryCode(read, view) : null;',
+    },
+  ),
+  bug(
+    'read-answered-again',
+    'a read stays on the list after it has failed',
+    { budget: 20, workload: 'reads' },
+    {
+      find: "outcome: 'none' } });\n      return false;",
+      replace: "outcome: 'none' } });\n      return true;",
+      file: 'loop/pending',
+    },
+  ),
+  bug(
     'lease-without-an-end',
     'a leader that once had a lease has it as long as it takes itself for the leader',
     { budget: 100, workload: 'reads', profile: 'lease-reads' },

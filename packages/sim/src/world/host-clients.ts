@@ -29,20 +29,21 @@ export type CommandDone = (outcome: CommandOutcome | undefined) => void;
 export type ReadDone = (outcome: ReadOutcome | undefined) => void;
 
 /** A pending request of a client. */
-interface PendingCommand {
-  readonly requestId: string;
+interface Pending<Done> {
   /** On the host's monotonic clock. */
   readonly deadlineMs: number;
-  readonly done: CommandDone;
+  readonly done: Done;
 }
+
+type PendingCommand = Pending<CommandDone> & { readonly requestId: string };
 
 export class HostClients implements ClientPort {
   readonly #hostName: string;
   readonly #input: (input: LoopInput) => void;
   readonly #onAnswer: (requestId: string, outcome: CommandOutcome) => void;
   readonly #commands = new Map<number, PendingCommand>();
-  readonly #reads = new Map<number, ReadDone>();
-  /** Commands that already have an answer. */
+  readonly #reads = new Map<number, Pending<ReadDone>>();
+  /** Requests that already have an answer. */
   readonly #answered = new Set<number>();
   #nextRequest = 1;
 
@@ -76,7 +77,7 @@ export class HostClients implements ClientPort {
   /** Sends a read, like {@link command}. */
   read(deadlineMs: number, done: ReadDone): () => void {
     const id = this.#nextRequest++;
-    this.#reads.set(id, done);
+    this.#reads.set(id, { deadlineMs, done });
     this.#input({ type: 'read', id, deadlineMs });
     return () => {
       if (this.#reads.delete(id)) this.#input({ type: 'cancel', id });
@@ -85,40 +86,44 @@ export class HostClients implements ClientPort {
 
   /** Ends all pending requests without an answer, because the daemon has ended. */
   lose(): void {
-    const lost = [...[...this.#commands.values()].map((waiting) => waiting.done), ...this.#reads.values()];
+    const lost = [...this.#commands.values(), ...this.#reads.values()];
     this.#commands.clear();
     this.#reads.clear();
-    for (const done of lost) done(undefined);
+    for (const { done } of lost) done(undefined);
   }
 
-  /** Throws a {@link Violation} for a command whose answer is overdue. */
+  /** Throws a {@link Violation} for a request whose answer is overdue. */
   checkDeadlines(nowMs: number): void {
-    for (const { requestId, deadlineMs } of this.#commands.values()) {
-      if (deadlineMs >= nowMs) continue;
-      throw new Violation(ANSWERED_ONCE, `${this.#hostName} has not answered request ${requestId} by its deadline`);
-    }
+    const overdue = (what: string) =>
+      new Violation(ANSWERED_ONCE, `${this.#hostName} has not answered ${what} by its deadline`);
+    for (const { requestId, deadlineMs } of this.#commands.values())
+      if (deadlineMs < nowMs) throw overdue(`request ${requestId}`);
+    for (const [id, { deadlineMs }] of this.#reads) if (deadlineMs < nowMs) throw overdue(`read ${id} of its clients`);
   }
 
   commandDone(id: number, outcome: CommandOutcome): void {
-    const waiting = this.#commands.get(id);
-    this.#commands.delete(id);
-    if (waiting === undefined) {
-      if (!this.#answered.has(id)) return;
-      throw new Violation(ANSWERED_ONCE, `${this.#hostName} answers request ${id} of its clients a second time`);
-    }
-    this.#answered.add(id);
-    if (this.#answered.size > ANSWERED_KEPT) {
-      const [oldest = 0] = this.#answered;
-      this.#answered.delete(oldest);
-    }
+    const waiting = this.#takeAnswered(this.#commands, id);
+    if (waiting === undefined) return;
     this.#onAnswer(waiting.requestId, outcome);
     waiting.done(outcome);
   }
 
   readDone(id: number, outcome: ReadOutcome): void {
-    const done = this.#reads.get(id);
-    this.#reads.delete(id);
-    done?.(outcome);
+    this.#takeAnswered(this.#reads, id)?.done(outcome);
+  }
+
+  /** Removes and returns a request that gets its answer, unless its client has left. Throws at a second answer. */
+  #takeAnswered<Request>(pending: Map<number, Request>, id: number): Request | undefined {
+    if (this.#answered.has(id))
+      throw new Violation(ANSWERED_ONCE, `${this.#hostName} answers request ${id} of its clients a second time`);
+    const waiting = pending.get(id);
+    if (!pending.delete(id)) return undefined;
+    this.#answered.add(id);
+    if (this.#answered.size > ANSWERED_KEPT) {
+      const [oldest = 0] = this.#answered;
+      this.#answered.delete(oldest);
+    }
+    return waiting;
   }
 
   changed(): void {

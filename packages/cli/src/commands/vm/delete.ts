@@ -32,8 +32,8 @@ function deletedVolumesText(found: Found): string | undefined {
 }
 
 /**
- * Whether a VM may keep data on its host outside of volumes. `home` is the host that may hold such data. In a cluster
- * whose log has a command format before 8, `data` is missing, so this assumes that the VM has such data.
+ * Whether a VM may keep data on its host outside of volumes. `home` is the host that may hold such data. Without a
+ * list in `data`, this assumes that the VM has such data.
  */
 function mayHaveOtherData({ home, data }: VmView): boolean {
   return home !== undefined && (data?.some(({ keeping }) => keeping === 'host') ?? true);

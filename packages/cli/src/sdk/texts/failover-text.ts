@@ -23,8 +23,7 @@ export function volumesWaitText({ spec, volumes = [], replicas, data, home, stat
     return 'it waits for its host, which has data outside of volumes';
   if (spec.maxLossSeconds !== undefined) return undefined;
   if (replicas !== undefined) return 'it waits for its host, or for your failover to its replica';
-  // A cluster whose log uses a command format before version 8 reports no `data` list, so the evaluated number of disks
-  // decides. If there is a list, the check above has found no data on the host.
+  // Without a list of places, the evaluated number of disks decides.
   const hasNoHostData = data !== undefined || (spec.disposable === undefined && status?.evaluated?.disks === 0);
   if (home !== undefined && !hasNoHostData) return 'it waits for its host, where its own flake may keep data';
   if (!volumes.some(({ created, mirror }) => created && mirror === undefined)) return undefined;
