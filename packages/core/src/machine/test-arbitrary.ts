@@ -194,7 +194,7 @@ const join = fc
       name,
       addresses: [],
       settings: hostSettings(from),
-      facts: sampleFacts({ commandFormats: [2, 2 + (peer % 3)] }),
+      facts: sampleFacts({ commandFormats: [2, COMMAND_FORMATS[0] - (peer === 1 ? 1 : 0)] }),
     }),
   );
 
@@ -204,7 +204,10 @@ const report = fc.record({ hostId, settings, n3xVersion: fc.constantFrom('0.1.0'
     hostId: id,
     addresses: ['/ip4/192.0.2.1/tcp/7400'],
     settings: hostSettings(from),
-    facts: sampleFacts({ n3xVersion, commandFormats: n3xVersion === '0.1.0' ? [2, 2] : [2, 3] }),
+    facts: sampleFacts({
+      n3xVersion,
+      commandFormats: n3xVersion === '0.1.0' ? [2, COMMAND_FORMATS[0]] : [...COMMAND_FORMATS],
+    }),
   }),
 );
 

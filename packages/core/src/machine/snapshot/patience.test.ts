@@ -40,7 +40,7 @@ t.test('a cluster without the setting waits two minutes, and one with an explici
   lab.wallMs += 10_000;
   lab.lose();
   t.same(waitOf(lab), { leftMs: 120_000, cause: 'lost' });
-  // That is how a VM loses its host while some hosts are not upgraded.
+  // An early release recorded a failover without that time.
   const { leaseEndedAtMs: _, ...unstamped } = lab.db;
   t.same(automaticFailover(lab.state, unstamped, lab.wallMs)?.wait, { leftMs: 120_000, cause: 'lost' });
   lab.run({ type: 'clusterSet', settings: { replicaWaitSeconds: 0 } });
