@@ -46,8 +46,8 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     'retention-never-runs',
     'no prune follows a scheduled backup',
     BACKUPS,
-    { find: "if (type === 'backup' && (mayHaveOld || isMarked)) addPrune(tx, target, hostId);", replace: '' },
-    { find: "if (isMarked) markUntidy(tx, target, type === 'prune' ? undefined : hostId);", replace: '' },
+    { find: "if (type === 'backup' && (mayHaveOld || isUntidy)) addPrune(tx, target, hostId);", replace: '' },
+    { find: "if (isUntidy) markUntidy(tx, target, type === 'prune' ? undefined : hostId);", replace: '' },
   ),
   bug('failed-backup-not-pruned', 'the data of a failed backup stays in its target', BACKUPS, {
     find: 'const mayHaveUnused = results.length === 1 && (job.full || isRepeated);',

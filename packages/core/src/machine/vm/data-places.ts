@@ -15,9 +15,6 @@ import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 
-/** The command format since which VMs have `dataPlaces`. */
-export const PLACES_SINCE = 8;
-
 /** The places of a new VM before its first build: those of the volumes that it begins with. */
 export function initialPlaces(spec: VmSpec, volumes: readonly DeclaredVolume[]): Pick<Vm, 'dataPlaces'> {
   if (!hasOwnCode(spec) && volumes.length === 0) return {};
