@@ -18,7 +18,7 @@ import { VolumeStore } from '@n3x/agent/drivers/storage/volumes/volume-store';
 import { CopyStreams } from '@n3x/agent/transport/copy-streams';
 import { createIdentity } from '@n3x/agent/transport/identity';
 import { Libp2pTransport } from '@n3x/agent/transport/libp2p-transport';
-import { MemberStreams, VOLUME_PROTOCOL } from '@n3x/agent/transport/member-streams';
+import { MemberStreams } from '@n3x/agent/transport/member-streams';
 import { PeerNode } from '@n3x/agent/transport/node';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 
@@ -102,8 +102,6 @@ async function serve(pool: string, dataset?: string): Promise<void> {
 export interface CopyPair extends AsyncDisposable {
   readonly child: ChildProcess;
   readonly source: VolumeSource;
-  /** The same source, as an older n3xd reads it. */
-  readonly byChunks: VolumeSource;
   /** Opens a stream that echoes, on the connection that heartbeats would use. */
   openEcho(): Promise<Duplex>;
 }
@@ -117,12 +115,10 @@ export async function copyPair(path: string, dataset?: string): Promise<CopyPair
   child.send(here.self);
   while (here.transport.stats().links.get(1)?.connected !== true) await setTimeout(5);
   const streams = new CopyStreams(here);
-  const openOf = (protocol: string) => new MemberStreams({ ...here, protocol }).open(1);
   return {
     child,
     source: { name: 'source', open: () => streams.open(1) },
-    byChunks: { name: 'source', open: async () => ({ duplex: await openOf(VOLUME_PROTOCOL), hasRanges: false }) },
-    openEcho: () => openOf(PING_PROTOCOL),
+    openEcho: () => new MemberStreams({ ...here, protocol: PING_PROTOCOL }).open(1),
     async [Symbol.asyncDispose]() {
       await here.transport.stop();
       await here.node.stop();

@@ -94,14 +94,12 @@ async function measure(directory: string, mib: number): Promise<Figure[]> {
     rounds.push({ cp, peer, ours, target: used[0] ?? 0, source: used[1] ?? 0 });
   }
   const residentMib = Math.round(process.memoryUsage().rss / MIB);
-  const chunks = await timed(copy(pair.byChunks));
   echo.destroy();
   const [cp = 0, peer = 0, ours = 0, source = 0, target = 0] = (
     ['cp', 'peer', 'ours', 'source', 'target'] as const
   ).map((key) => median(rounds.map((one) => one[key])));
   return [
     { name: 'copy of a volume', value: round(mib / ours), unit: 'MiB/s' },
-    { name: 'copy by chunks, as with an older n3xd', value: round(mib / chunks), unit: 'MiB/s' },
     { name: 'cp --reflink=never and sync', value: round(mib / cp), unit: 'MiB/s' },
     { name: 'rsync --fsync from its daemon', value: round(mib / peer), unit: 'MiB/s' },
     { name: 'speed relative to cp', value: round(cp / ours, 2), unit: '', aim: '0.5 or more' },

@@ -78,7 +78,7 @@ export const SECTIONS = {
     title: 'Copies of volumes',
     about:
       'An image goes between two processes over loopback. rsync does not encrypt. The ping uses the connection of the heartbeats.',
-    hidden: /by chunks|^cp |^rsync |p50|^resident/,
+    hidden: /^cp |^rsync |p50|^resident/,
   },
   pools: {
     title: 'Moves between pools',

@@ -196,7 +196,7 @@ export class CopyHosts {
       // The reader of a cut stream still counts for a moment.
       await until('the source has room', () => this.server.readers < 2);
       const opened = await this.#streams.open(1);
-      return { ...opened, duplex: cutting(opened.duplex, cutAfter) };
+      return cutting(opened, cutAfter);
     };
     return { source: { name: 'n1', open }, signal, idleMs, onDurable: () => undefined };
   }

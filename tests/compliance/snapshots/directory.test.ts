@@ -81,7 +81,7 @@ class RealHost implements PoolHost {
     // Like a socket, one end learns that the other has closed.
     near.on('close', () => far.destroy());
     void this.other.#daemon.server.serve(far, this.id);
-    return { duplex: near, hasRanges: true };
+    return near;
   }
 
   #act(perform: (token: number) => void): Promise<VolumeOutcome> {

@@ -42,7 +42,7 @@ export class ViewHost {
       onDone,
       onObserved: () => undefined,
       own: (file) => chown(file, NOBODY, NOBODY),
-      source: () => ({ name: 'the other', open: async () => ({ duplex: this.#connect(other()), hasRanges: true }) }),
+      source: () => ({ name: 'the other', open: async () => this.#connect(other()) }),
     });
     const { store, snapshots } = this.volumes;
     this.#server = new VolumeServer({

@@ -4,7 +4,6 @@ import { TLSSocket } from 'node:tls';
 import t from 'tap';
 import { CopyStreams } from './copy-streams.ts';
 import { dialDirect, TICKET_BYTES } from './direct-links.ts';
-import { MemberStreams, VOLUME_PROTOCOL } from './member-streams.ts';
 import { introduce, type LoopbackMember, loopbackMember, stopAll, until } from './test-loopback.ts';
 import { testPort } from './test-port.ts';
 
@@ -51,19 +50,18 @@ t.test('a copy has a connection of its own, which ends with the membership', asy
   const second = await streamsOf(two);
   // One of them has dialled the usual connection, and the other has accepted it.
   const opened = [await first.open(2), await second.open(1)];
-  for (const { duplex, hasRanges } of opened) {
-    t.ok(hasRanges);
+  for (const duplex of opened) {
     t.equal(duplex instanceof TLSSocket && duplex.getProtocol(), 'TLSv1.3');
     t.ok(await echoes(duplex));
   }
   one.transport.setPeers([]);
-  await until('both are cut', () => opened.every(({ duplex }) => duplex.destroyed));
+  await until('both are cut', () => opened.every((duplex) => duplex.destroyed));
 });
 
 t.test('that connection uses the storage network', async (t) => {
   const [one, two] = await pair(t);
   const streams = [await streamsOf(one, '127.0.0.2'), await streamsOf(two, '127.0.0.3')] as const;
-  const { duplex } = await streams[1].open(1);
+  const duplex = await streams[1].open(1);
   t.same(duplex instanceof TLSSocket && [duplex.localAddress, duplex.remoteAddress], ['127.0.0.3', '127.0.0.2']);
   t.ok(await echoes(duplex));
   for (const one of streams) await one.stop();
@@ -75,21 +73,10 @@ t.test('without a direct link, the copy stays on the usual connection', async (t
   const second = await streamsOf(two);
   const issue = one.node.directLinks.issue.bind(one.node.directLinks);
   one.node.directLinks.issue = async () => ({ ...(await issue()), bytes: Buffer.alloc(TICKET_BYTES) });
-  const { duplex, hasRanges } = await second.open(1);
-  t.ok(hasRanges);
+  const duplex = await second.open(1);
   t.notOk(duplex instanceof TLSSocket);
   t.ok(await echoes(duplex));
   t.ok(two.lines.some(({ event }) => event === 'transport.directNotUsed'));
-});
-
-t.test('hosts with and without ranges agree on chunks', async (t) => {
-  const [one, two] = await pair(t);
-  const older = new MemberStreams({ ...one, protocol: VOLUME_PROTOCOL, maxStreams: 8, log: () => 0, onStream: echo });
-  await older.start();
-  const { duplex, hasRanges } = await (await streamsOf(two)).open(1);
-  t.notOk(hasRanges);
-  t.ok(await echoes(duplex));
-  t.ok(await echoes(await older.open(2)));
 });
 
 t.test('a ticket needs its key, works once, and leaves other connections alone', async (t) => {

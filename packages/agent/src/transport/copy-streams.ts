@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream';
 import type { NodeId } from '@n3x/core/raft/types';
 import { dialDirect, type LinkAddress, TICKET_BYTES } from './direct-links.ts';
 import { errorText } from './error-text.ts';
-import { type MemberStream, VOLUME_PROTOCOL } from './member-streams.ts';
+import type { MemberStream } from './member-streams.ts';
 import { StorageStreams, type StorageStreamsOptions } from './storage-streams.ts';
 
 /** Protocol for reading the ranges of volumes and snapshots. */
@@ -41,7 +41,6 @@ export class CopyStreams {
     this.#streams = new StorageStreams({
       ...options,
       protocol: RANGES_PROTOCOL,
-      olderProtocol: VOLUME_PROTOCOL,
       maxStreams: MAX_STREAMS,
       onStream: (stream, from) => void this.#accept(stream, from),
     });
@@ -61,25 +60,21 @@ export class CopyStreams {
     return this.#streams.stop();
   }
 
-  /**
-   * Opens a stream to a member. Read it with `data` events, and copy their bytes. `hasRanges` is false if the member
-   * speaks only the older protocol. Rejects when it is unreachable.
-   */
-  async open(hostId: NodeId): Promise<{ duplex: Duplex; hasRanges: boolean }> {
+  /** Opens a stream to a member. Read it with `data` events, and copy their bytes. Rejects when it is unreachable. */
+  async open(hostId: NodeId): Promise<Duplex> {
     const stream = await this.#streams.open(hostId);
-    if (stream.protocol !== RANGES_PROTOCOL) return { duplex: stream, hasRanges: false };
     const ticket = await readExactly(stream, TICKET_BYTES);
     try {
       const signal = AbortSignal.timeout(this.#options.directMs ?? DIRECT_TIMEOUT_MS);
       const socket = await dialDirect(this.#directAddress(stream, hostId), ticket, signal);
       stream.write(Buffer.of(DIRECT));
-      return { duplex: tieTogether(socket, stream), hasRanges: true };
+      return tieTogether(socket, stream);
     } catch (error) {
       if (stream.destroyed) throw stream.errored ?? error;
       const message = `this copy is slower, because it has no connection of its own: ${errorText(error)}`;
       this.#options.log('warn', 'transport.directNotUsed', { peer: hostId, message });
       stream.write(Buffer.of(STAYS_ON_STREAM));
-      return { duplex: stream, hasRanges: true };
+      return stream;
     }
   }
 
@@ -95,7 +90,6 @@ export class CopyStreams {
 
   async #accept(stream: MemberStream, from: NodeId): Promise<void> {
     const { onStream, log } = this.#options;
-    if (stream.protocol !== RANGES_PROTOCOL) return onStream(stream, from);
     stream.on('error', () => undefined);
     const ticket = await stream.node.directLinks.issue();
     try {

@@ -13,8 +13,6 @@ import { StreamDuplex } from './stream-duplex.ts';
 
 /** Protocol for tunnels to the API server. */
 export const TUNNEL_PROTOCOL = '/n3x/api/1';
-/** Protocol for reading the data of volumes in chunks. Newer hosts prefer the one of copy-streams.ts. */
-export const VOLUME_PROTOCOL = '/n3x/volume/1';
 /** Protocol for reading the sources and builds of VMs. */
 export const STORE_PROTOCOL = '/n3x/store/1';
 /** Protocol for giving the usage history of a VM to its new host. */
@@ -22,28 +20,19 @@ export const HISTORY_PROTOCOL = '/n3x/history/1';
 
 /** A stream between members, with the connection and the node that carry it. */
 export class MemberStream extends StreamDuplex {
-  readonly protocol: string;
   readonly connection: Connection;
   readonly node: PeerNode;
 
   constructor(stream: Stream, connection: Connection, node: PeerNode) {
     super(stream);
-    this.protocol = stream.protocol;
     this.connection = connection;
     this.node = node;
   }
 }
 
-/** The protocols that these options name, the preferred one first. */
-export function protocolsOf({ protocol, olderProtocol }: MemberStreamsOptions): string[] {
-  return olderProtocol === undefined ? [protocol] : [protocol, olderProtocol];
-}
-
 /** Options for the streams of one protocol. */
 export interface MemberStreamsOptions {
   readonly protocol: string;
-  /** The protocol for hosts that do not know `protocol`. */
-  readonly olderProtocol?: string;
   /** Maximum number of its streams on one connection, in each direction. */
   readonly maxStreams: number;
   readonly node: PeerNode;
@@ -67,22 +56,20 @@ export class MemberStreams {
 
   /** Starts to accept streams from members. */
   async start(): Promise<void> {
-    const { node, maxStreams } = this.#options;
-    for (const protocol of protocolsOf(this.#options)) {
-      await node.serve(protocol, (stream, connection) => this.#accept(stream, connection), {
-        maxInboundStreams: maxStreams,
-        maxOutboundStreams: maxStreams,
-      });
-    }
+    const { node, protocol, maxStreams } = this.#options;
+    await node.serve(protocol, (stream, connection) => this.#accept(stream, connection), {
+      maxInboundStreams: maxStreams,
+      maxOutboundStreams: maxStreams,
+    });
   }
 
   async stop(): Promise<void> {
-    for (const protocol of protocolsOf(this.#options)) await this.#options.node.unserve(protocol);
+    await this.#options.node.unserve(this.#options.protocol);
   }
 
   /** Opens a stream to a member. Throws {@link N3xError} `N3X_UNREACHABLE`, also for an unknown host. */
   async open(hostId: NodeId, timeoutMs = OPEN_MS): Promise<MemberStream> {
-    const { node, transport, maxStreams } = this.#options;
+    const { node, transport, protocol, maxStreams } = this.#options;
     const peer = transport.peer(hostId);
     if (peer === undefined)
       throw new N3xError(ERROR_CODES.unreachable, `host ${hostId} is unknown, or must join again`);
@@ -91,10 +78,7 @@ export class MemberStreams {
     try {
       const connection = await node.connect(peer.peerId, peer.addresses, control.signal);
       const stream = await connection
-        .newStream(protocolsOf(this.#options), {
-          signal: control.signal,
-          maxOutboundStreams: maxStreams,
-        })
+        .newStream(protocol, { signal: control.signal, maxOutboundStreams: maxStreams })
         .catch((error: unknown) => {
           // Close a silent connection that has no streams. Nothing pings it, and the next attempt would use it again.
           if (control.signal.aborted && connection.streams.length === 0) connection.abort(asError(error));

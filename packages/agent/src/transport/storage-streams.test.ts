@@ -3,8 +3,9 @@ import { once } from 'node:events';
 import { connect, createServer, type Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
+import { RANGES_PROTOCOL } from './copy-streams.ts';
 import { jsonExchange } from './json-exchange.ts';
-import { MemberStreams, type MemberStreamsOptions, VOLUME_PROTOCOL } from './member-streams.ts';
+import type { MemberStreamsOptions } from './member-streams.ts';
 import { PEER_PROTOCOL } from './peer-link.ts';
 import { STORAGE_ADDRESS_PROTOCOL, type StorageEndpoint, StorageStreams } from './storage-streams.ts';
 import { introduce, loopbackMember, loopbackNode, stopAll, until } from './test-loopback.ts';
@@ -14,14 +15,14 @@ const DATA = randomBytes(1024 * 1024);
 const PATIENT_MS = 60_000;
 
 /** With a storage address, without one, or a build that knows none. */
-type Kind = 'storage' | 'none' | 'older';
+type Kind = 'storage' | 'none';
 
 /** A member that sends {@link DATA} on each stream. Its storage address is another one of loopback. */
 async function side(t: Test, id: number, kind: Kind, openMs = PATIENT_MS) {
   const member = await loopbackMember(id);
   const place = { ip: `127.0.20.${id}`, port: await testPort() };
   const options: MemberStreamsOptions = {
-    protocol: VOLUME_PROTOCOL,
+    protocol: RANGES_PROTOCOL,
     maxStreams: 8,
     node: member.node,
     transport: member.transport,
@@ -31,12 +32,9 @@ async function side(t: Test, id: number, kind: Kind, openMs = PATIENT_MS) {
       duplex.once('data', () => duplex.end(DATA));
     },
   };
-  const streams =
-    kind === 'older'
-      ? new MemberStreams(options)
-      : new StorageStreams({ ...options, openMs, place: kind === 'none' ? null : () => ({ ...place }) });
+  const streams = new StorageStreams({ ...options, openMs, place: kind === 'none' ? null : () => ({ ...place }) });
   await streams.start();
-  if (streams instanceof StorageStreams) streams.prepare();
+  streams.prepare();
   await until(
     'it listens',
     () => kind !== 'storage' || member.lines.some(({ event }) => event === 'transport.storageReady'),
@@ -125,7 +123,7 @@ t.test('the storage address serves neither Raft nor strangers, and cuts a remove
     (await node.connectToAnyone(address, signal)).newStream([protocol], { signal });
   await t.rejects(open(twin, addressOf(b.place), PEER_PROTOCOL), { name: 'UnsupportedProtocolError' });
   b.node.allowNonMembers(true);
-  await t.rejects(open(stranger, addressOf(b.place), VOLUME_PROTOCOL));
+  await t.rejects(open(stranger, addressOf(b.place), RANGES_PROTOCOL));
 
   const duplex = await a.streams.open(2);
   duplex.on('error', () => undefined).resume();
@@ -133,13 +131,10 @@ t.test('the storage address serves neither Raft nor strangers, and cuts a remove
   await until('the copy has ended', () => duplex.destroyed || duplex.readableEnded);
 });
 
-t.test('hosts without a storage address, and older builds, copy the usual way', async (t) => {
+t.test('hosts without a storage address copy the usual way', async (t) => {
   const [a, b] = await pair(t, 'storage', 'none');
   t.match(await copy(t, a, b), usual('info', /the other host has no network\.storage$/));
   t.match(await copy(t, b, a), usual('info', /this host has no network\.storage$/));
-  const [newer, older] = await pair(t, 'storage', 'older');
-  t.match(await copy(t, newer, older), usual('info', /runs an older n3xd$/));
-  await copy(t, older, newer);
   await t.rejects(a.streams.open(7), { code: 'N3X_UNREACHABLE' });
 });
 

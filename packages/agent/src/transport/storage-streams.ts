@@ -12,7 +12,7 @@ import type { NodeId } from '@n3x/core/raft/types';
 import { z } from 'zod';
 import { asError, errorText } from './error-text.ts';
 import { jsonExchange } from './json-exchange.ts';
-import { MemberStream, MemberStreams, type MemberStreamsOptions, protocolsOf } from './member-streams.ts';
+import { MemberStream, MemberStreams, type MemberStreamsOptions } from './member-streams.ts';
 import type { PeerNode } from './node.ts';
 
 /** Protocol on the usual connection: a member answers with its storage address. */
@@ -127,9 +127,6 @@ export class StorageStreams {
       // The data of a copy flows from the peer to this host.
       log('info', 'transport.storageUsed', { peer: peer.id, from: theirs.ip, to: own.place.ip });
       return duplex;
-    } catch (error) {
-      if (asError(error).name === 'UnsupportedProtocolError') return 'the other host runs an older n3xd';
-      throw error;
     } finally {
       clearTimeout(timer);
     }
@@ -145,7 +142,7 @@ export class StorageStreams {
     endpoint: StorageEndpoint,
     signal: AbortSignal,
   ): Promise<MemberStream> {
-    const { maxStreams } = this.#options;
+    const { protocol, maxStreams } = this.#options;
     const failure = (what: string) => (error: unknown) => {
       throw new Error(
         `${endpoint.ip} port ${endpoint.port} ${what}: ${errorText(signal.aborted ? signal.reason : error)}`,
@@ -158,7 +155,7 @@ export class StorageStreams {
       await ask(connection, PROBE_PROTOCOL, signal).catch(
         failure('answers, but not with large packets (check the MTU)'),
       );
-      const stream = await connection.newStream(protocolsOf(this.#options), { signal, maxOutboundStreams: maxStreams });
+      const stream = await connection.newStream(protocol, { signal, maxOutboundStreams: maxStreams });
       return new MemberStream(stream, connection, node).once('close', () => this.#release(connection));
     } catch (error) {
       this.#release(connection);

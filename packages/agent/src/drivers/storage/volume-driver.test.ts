@@ -27,7 +27,7 @@ function driven(t: { teardown(end: () => Promise<void>): unknown }, copying: Cop
       name: `n${hostId}`,
       open: async () => {
         all.opened += 1;
-        return { duplex: await copying.streams.open(hostId), hasRanges: false };
+        return await copying.streams.open(hostId);
       },
     }),
   });

@@ -28,7 +28,7 @@ import { Layout } from '../microvm/layout.ts';
 import { readLive } from '../microvm/live-file.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { request } from '../qmp/request.ts';
-import { isZero } from '../storage/copy/copy-frames.ts';
+import { isZero } from '../storage/copy/zeros.ts';
 import { LoopStore } from '../storage/pools/blocks/test-loop-store.ts';
 import { changeCdroms } from './boot/cdroms.ts';
 import { prepareStart } from './boot/machines.ts';

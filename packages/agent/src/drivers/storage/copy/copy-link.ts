@@ -4,18 +4,14 @@ import { describeError } from '@n3x/core/base/errors';
 import { WireError } from '@n3x/core/wire/wire-error';
 import { DriverFailure } from '../../../base/failure.ts';
 import { CopyChannel } from './copy-channel.ts';
-import { decodeCopyFrame, isRefusal } from './copy-frames.ts';
-import { MAX_ANSWER_BYTES } from './range-frames.ts';
+import { decode, KIND, MAX_ANSWER_BYTES } from './range-frames.ts';
 
 /** A host to copy volumes and snapshots from. */
 export interface VolumeSource {
   /** Its name, for messages. */
   readonly name: string;
-  /**
-   * Opens a stream to its volume server. `hasRanges` says that the host can copy by ranges (range-frames.ts). It is
-   * false for an older n3xd, which copies only by chunks. Rejects when the host is unreachable.
-   */
-  open(): Promise<{ readonly duplex: Duplex; readonly hasRanges: boolean }>;
+  /** Opens a stream to its volume server. Rejects when the host is unreachable. */
+  open(): Promise<Duplex>;
 }
 
 /** Where a copy comes from. */
@@ -33,14 +29,12 @@ const STOPPING = 'this host is stopping its copies';
 export class CopyLink {
   /** What is copied, for messages, such as `volume v5-0`. */
   readonly what: string;
-  readonly hasRanges: boolean;
   readonly signal: AbortSignal;
   readonly #channel: CopyChannel;
   readonly #host: string;
 
-  private constructor(what: string, { source, signal }: LinkOptions, channel: CopyChannel, hasRanges: boolean) {
+  private constructor(what: string, { source, signal }: LinkOptions, channel: CopyChannel) {
     this.what = what;
-    this.hasRanges = hasRanges;
     this.signal = signal;
     this.#channel = channel;
     this.#host = source.name;
@@ -50,14 +44,14 @@ export class CopyLink {
   static async use<T>(what: string, options: LinkOptions, work: (link: CopyLink) => Promise<T>): Promise<T> {
     const { source, signal, idleMs } = options;
     if (signal.aborted) throw interrupted(what, source.name, STOPPING);
-    const { duplex, hasRanges } = await source.open().catch((error: unknown) => {
+    const duplex = await source.open().catch((error: unknown) => {
       throw new DriverFailure('SourceUnreachable', describeError(error), true, error);
     });
     const channel = new CopyChannel(duplex, MAX_ANSWER_BYTES, idleMs);
     const abort = (): void => channel.destroy(new Error(STOPPING));
     signal.addEventListener('abort', abort, { once: true });
     if (signal.aborted) abort();
-    const link = new CopyLink(what, options, channel, hasRanges);
+    const link = new CopyLink(what, options, channel);
     try {
       return await work(link);
     } catch (error) {
@@ -82,9 +76,9 @@ export class CopyLink {
         : interrupted(this.what, this.#host, describeError(error));
     });
     if (payload === undefined) throw interrupted(this.what, this.#host, 'the stream ended early');
-    const frame = isRefusal(payload) ? decodeCopyFrame(payload) : undefined;
-    if (frame?.kind === 'refusal') throw this.refused(frame.refusal.message, frame.refusal.retriable);
-    return payload;
+    if (payload[0] !== KIND.refusal) return payload;
+    const { message, retriable } = decode('refusal', payload);
+    throw new DriverFailure('CopyRefused', `host ${this.#host} refuses to send ${this.what}: ${message}`, retriable);
   }
 
   /** Sends keep-alive frames while `work` runs, so that the source does not time out. */
@@ -95,11 +89,6 @@ export class CopyLink {
   /** Ends the stream gracefully. */
   close(): Promise<void> {
     return this.#channel.close();
-  }
-
-  /** Returns the failure for a source that refuses to send. */
-  refused(why: string, retriable: boolean): DriverFailure {
-    return new DriverFailure('CopyRefused', `host ${this.#host} refuses to send ${this.what}: ${why}`, retriable);
   }
 
   /** The failure for a source that sends something wrong. */

@@ -1,4 +1,4 @@
-import { cp, mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { cp, mkdir, open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { exec } from '../../../base/exec.ts';
@@ -6,20 +6,10 @@ import { scratch } from '../../../base/test-scratch.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { STAMP_FILE, writeStamp } from '../volumes/stamp.ts';
 import { VolumeStore } from '../volumes/volume-store.ts';
-import { CHUNK_BYTES, type CopyHeader } from './copy-frames.ts';
-import { COPY_FILE, type CopyImage } from './copy-store.ts';
+import { CHUNK_BYTES, COPY_FILE, type CopyFacts, type CopyImage } from './copy-store.ts';
 
 const VOLUME = { uid: 'v5-0', name: 'data', pool: 'default', sizeMib: 1, fsType: 'ext4' as const };
-const HEADER: CopyHeader = {
-  name: 'data',
-  sizeMib: 1,
-  fsType: 'ext4',
-  epoch: 7,
-  imageBytes: 4 * CHUNK_BYTES,
-  usedBytes: 0,
-  chunkBytes: CHUNK_BYTES,
-};
-const chunk = (text: string): Buffer => Buffer.alloc(CHUNK_BYTES, text);
+const FACTS: CopyFacts = { name: 'data', sizeMib: 1, fsType: 'ext4', epoch: 7, imageBytes: 4 * CHUNK_BYTES };
 
 class Place {
   readonly pool: string;
@@ -46,17 +36,15 @@ class Place {
   async openCopy(move = 40): Promise<CopyImage> {
     const image = await this.store.openCopy(VOLUME, move);
     if (image === undefined) throw new Error('it was accepted');
-    if (!image.isWhole) await image.resume();
     return image;
   }
 
-  /** A whole copy whose first chunk is `text`. */
+  /** A whole copy whose image has `text`. */
   async wholeCopy(text: string, move = 40): Promise<void> {
     const image = await this.openCopy(move);
-    await image.begin(HEADER);
-    await image.write(0, chunk(text));
+    await image.claim(FACTS);
+    await writeFile(join(image.directory, IMAGE_FILE), text);
     await image.finish();
-    await image.close();
   }
 
   /** A volume of before, as an earlier stay here has left it. */
@@ -79,31 +67,21 @@ async function place(t: { teardown(work: () => Promise<void>): void }): Promise<
 
 const found = (here: Place) => here.again().list((uid, error) => t.fail(`${uid} cannot be read: ${error}`));
 
-t.test('a copy goes on where it is durable, and what is beyond is cut off', async (t) => {
+t.test('a copy goes on where it is durable', async (t) => {
   const here = await place(t);
   const image = await here.openCopy();
   t.equal(image.have, 0);
-  await image.begin(HEADER);
+  await image.claim(FACTS);
   t.match(await found(here), { copies: [{ uid: 'v5-0', move: 40, epoch: 7, copiedBytes: 0, isWhole: false }] });
-  await image.write(0, chunk('a'));
-  await image.sync(2);
-  await image.write(2, chunk('lost'));
-  await image.close();
+  await image.recordProgress(2);
   const again = await here.openCopy();
   t.equal(again.have, 2);
   t.notOk(again.isWhole);
-  t.ok(again.canContinueFrom(HEADER));
+  t.ok(again.canContinueFrom(FACTS));
   for (const other of [{ epoch: 8 }, { imageBytes: 5 }, { name: 'x' }, { sizeMib: 2 }, { fsType: 'xfs' as const }]) {
-    t.notOk(again.canContinueFrom({ ...HEADER, ...other }), JSON.stringify(other));
+    t.notOk(again.canContinueFrom({ ...FACTS, ...other }), JSON.stringify(other));
   }
-  t.same(await again.read(0), chunk('a'));
-  t.same(await again.read(1), Buffer.alloc(CHUNK_BYTES), 'a hole');
-  t.same(await again.read(2), Buffer.alloc(CHUNK_BYTES), 'what was not durable');
-  const { size, blocks } = await stat(here.path('.v5-0.copy', IMAGE_FILE));
-  t.equal(size, 4 * CHUNK_BYTES);
-  t.ok(blocks * 512 < 2 * CHUNK_BYTES, 'holes stay holes');
   await again.finish();
-  await again.close();
   t.match(await found(here), { volumes: { length: 0 }, copies: [{ copiedBytes: 4 * CHUNK_BYTES, isWhole: true }] });
   t.ok((await here.openCopy()).isWhole);
 });
@@ -112,25 +90,16 @@ t.test('a copy that does not match its record starts again', async (t) => {
   const here = await place(t);
   const half = async (): Promise<void> => {
     const image = await here.openCopy();
-    await image.begin(HEADER);
-    await image.write(0, chunk('a'));
-    await image.sync(2);
-    await image.close();
+    await image.claim(FACTS);
+    await image.recordProgress(2);
   };
   const isNew = async (why: string, move = 40): Promise<void> => {
     const image = await here.openCopy(move);
     t.equal(image.have, 0, why);
-    await image.close();
     t.same(await readdir(here.pool), [], why);
   };
   await half();
   await isNew('of another move', 41);
-  await half();
-  await rm(here.path('.v5-0.copy', IMAGE_FILE));
-  await isNew('its image is gone');
-  await half();
-  await writeFile(here.path('.v5-0.copy', IMAGE_FILE), 'short');
-  await isNew('its image is too short');
   await half();
   await writeFile(here.path('.v5-0.copy', COPY_FILE), 'not json');
   const told: string[] = [];
@@ -148,9 +117,6 @@ t.test('a copy that does not match its record starts again', async (t) => {
   // As a crash between two steps of its beginning leaves it.
   await mkdir(here.path('.v5-0.copy'));
   await isNew('nothing is noted yet');
-  await mkdir(here.path('.v5-0.copy'));
-  await writeFile(here.path('.v5-0.copy', COPY_FILE), JSON.stringify({ ...record, chunks: 0 }));
-  await isNew('its image was not made yet');
 });
 
 t.test('an accepted copy is the volume, in place of an older one', async (t) => {
@@ -181,9 +147,8 @@ t.test('only the complete copy for this move is accepted', async (t) => {
   await here.oldVolume();
   await refused();
   const image = await here.openCopy();
-  await image.begin(HEADER);
-  await image.sync(4);
-  await image.close();
+  await image.claim(FACTS);
+  await image.recordProgress(4);
   await refused();
   await here.store.discard(VOLUME);
   await here.wholeCopy('other', 41);

@@ -1,11 +1,11 @@
 /**
  * Keeps volume copies that are in progress, and finished copies that the cluster has not accepted as the volume:
  *
- *     <pool>/.<uid>.copy/volume.img   the image in its full length; chunks of zeros are holes
+ *     <pool>/.<uid>.copy/volume.img   the image in its full length; zeros are holes
  *     <pool>/.<uid>.copy/copy.json    the source, and how much of the copy is durable
  *
- * `copy.json` is written only after that part of the image is durable. A copy by ranges has a receipt there too
- * (copy-receipt.ts).
+ * `copy.json` is written only after that part of the image is durable. A copy from another host has a receipt there
+ * too (copy-receipt.ts).
  */
 
 import { join } from 'node:path';
@@ -16,18 +16,13 @@ import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts
 import { mkdir, rm } from '../../../base/disk.ts';
 import { exists, readJsonFile } from '../../../base/files.ts';
 import type { PoolDriver } from '../pools/pool-driver.ts';
-import { CHUNK_BYTES, type CopyHeader, chunkLength, chunksOf } from './copy-frames.ts';
 import { removeReceipt } from './copy-receipt.ts';
-import { ImageFile } from './image-file.ts';
-import { intersect, span } from './ranges.ts';
 
 /** Name of the record in a copy's directory. */
 export const COPY_FILE = 'copy.json';
 
-/** Bytes written between two syncs. */
-const DURABLE_BYTES = 64 * 1_048_576;
-/** Chunks, including holes, between two records of progress. */
-const DURABLE_CHUNKS = 4_096;
+/** The record counts progress in chunks of this many bytes. The last chunk of an image may be shorter. */
+export const CHUNK_BYTES = 256 * 1024;
 
 const copySchema = z.strictObject({
   format: z.literal(1),
@@ -74,26 +69,23 @@ export interface CopyPlace {
 }
 
 /** What the source says about a volume. */
-export type CopyFacts = Pick<CopyHeader, 'name' | 'sizeMib' | 'fsType' | 'epoch' | 'imageBytes'>;
+export type CopyFacts = Pick<CopyRecord, 'name' | 'sizeMib' | 'fsType' | 'epoch' | 'imageBytes'>;
 
-/**
- * An unfinished volume copy on this host's disk. A copy by chunks writes its data through this class. A copy by ranges
- * uses it only for the record.
- */
+function chunksOf(imageBytes: number): number {
+  return Math.ceil(imageBytes / CHUNK_BYTES);
+}
+
+/** The directory and the record of an unfinished volume copy on this host's disk. Its user writes the image. */
 export class CopyImage {
   readonly #place: CopyPlace;
   #record: CopyRecord | undefined;
-  #file: ImageFile | undefined;
-  #unsyncedBytes = 0;
 
   private constructor(place: CopyPlace, record: CopyRecord | undefined) {
     this.#place = place;
     this.#record = record;
   }
 
-  /**
-   * Opens the existing copy for this move, or an empty one. Removes a copy for another move. Call `close` at the end.
-   */
+  /** Opens the existing copy for this move, or an empty one. Removes a copy for another move. */
   static async open(place: CopyPlace): Promise<CopyImage> {
     let record: CopyRecord | undefined;
     try {
@@ -127,17 +119,16 @@ export class CopyImage {
 
   /** Removes the whole copy. */
   async clear(): Promise<void> {
-    await this.close();
     this.#record = undefined;
     if (await exists(this.directory)) await this.driver.remove(this.directory);
     await rm(this.directory, { recursive: true, force: true });
   }
 
   /** Whether the source's image can continue this copy. An empty copy can always continue. */
-  canContinueFrom(header: CopyFacts): boolean {
+  canContinueFrom(facts: CopyFacts): boolean {
     const record = this.#record;
     if (record === undefined) return true;
-    const { name, sizeMib, fsType, epoch, imageBytes } = header;
+    const { name, sizeMib, fsType, epoch, imageBytes } = facts;
     return (
       record.epoch === epoch &&
       record.imageBytes === imageBytes &&
@@ -160,67 +151,17 @@ export class CopyImage {
     await this.#write({ format: 1, uid, name, sizeMib, fsType, epoch, move, imageBytes, chunks: 0, isWhole: false });
   }
 
-  /** Begins a new copy by chunks in its full length. */
-  async begin(header: CopyHeader): Promise<void> {
-    if (this.#record !== undefined) return;
-    await this.claim(header);
-    await this.driver.create(this.directory, header.imageBytes);
-    this.#file = await ImageFile.open(this, 'r+');
-  }
-
-  /**
-   * Continues a copy by chunks. Everything after the durable chunks becomes zeros, so data that a crash has left half
-   * written is never used. An image that does not match its record is removed.
-   */
-  async resume(): Promise<void> {
-    const record = this.#record;
-    if (record === undefined) return;
-    const { driver, directory } = this;
-    if (((await driver.size(directory))?.bytes ?? 0) < record.imageBytes) return await this.clear();
-    await removeReceipt(directory);
-    this.#file = await ImageFile.open(this, 'r+');
-    const rest = intersect(span(record.chunks * CHUNK_BYTES, record.imageBytes), await driver.data(directory));
-    await this.#file.zero(rest, undefined, CHUNK_BYTES);
-  }
-
-  /** The bytes of an existing chunk. */
-  async read(chunk: number): Promise<Buffer> {
-    const bytes = Buffer.allocUnsafe(chunkLength(this.#requireRecord().imageBytes, chunk));
-    await this.#requireFile().read([{ offset: chunk * CHUNK_BYTES, length: bytes.length }], bytes);
-    return bytes;
-  }
-
-  /** Writes a chunk. */
-  async write(chunk: number, bytes: Uint8Array): Promise<void> {
-    await this.#requireFile().write([{ offset: chunk * CHUNK_BYTES, length: bytes.length }], bytes);
-    this.#unsyncedBytes += bytes.length;
-  }
-
-  /** Whether progress should be made durable when there are `chunks` chunks. */
-  isDue(chunks: number): boolean {
-    return this.#unsyncedBytes >= DURABLE_BYTES || chunks - this.have >= DURABLE_CHUNKS;
-  }
-
-  /** Makes written chunks durable, and records that the first `chunks` exist. */
-  async sync(chunks: number): Promise<void> {
-    await this.#file?.sync();
-    this.#unsyncedBytes = 0;
+  /** Records that the first `chunks` are durable. */
+  async recordProgress(chunks: number): Promise<void> {
     await this.#write({ ...this.#requireRecord(), chunks });
   }
 
-  /** Marks the copy as complete and compared. Durable when it resolves. */
+  /** Records that the whole image is durable and compared. */
   async finish(): Promise<void> {
-    await this.#file?.sync();
     const record = this.#requireRecord();
     await this.#write({ ...record, chunks: chunksOf(record.imageBytes), isWhole: true });
     // A VM will write to the image, so the receipt would not stay true.
     await removeReceipt(this.directory);
-  }
-
-  async close(): Promise<void> {
-    const file = this.#file;
-    this.#file = undefined;
-    await file?.[Symbol.asyncDispose]();
   }
 
   async #write(record: CopyRecord): Promise<void> {
@@ -231,10 +172,5 @@ export class CopyImage {
   #requireRecord(): CopyRecord {
     if (this.#record === undefined) throw new Error('the copy has not begun');
     return this.#record;
-  }
-
-  #requireFile(): ImageFile {
-    if (this.#file === undefined) throw new Error('the copy is not open');
-    return this.#file;
   }
 }

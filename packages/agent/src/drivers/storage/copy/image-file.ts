@@ -7,8 +7,8 @@ import { hasCode } from '../../../base/files.ts';
 import { Slots } from '../../../base/slots.ts';
 import type { ByteRange } from '../pools/pool-driver.ts';
 import type { ImageReader, PooledImage } from '../pools/snapshot-images.ts';
-import { CHUNK_BYTES, isZero } from './copy-frames.ts';
 import { cutAtMultiples, union } from './ranges.ts';
+import { isZero, ZEROS_BYTES_MAX } from './zeros.ts';
 
 type PoolSlots = Readonly<Record<'transfers' | 'syncs', Slots>>;
 
@@ -107,16 +107,16 @@ export class ImageFile implements ImageReader {
     });
   }
 
-  /** Makes ranges read as zeros. Ranges of `holeBytes` or more become holes, if the pool has holes. */
-  async zero(ranges: readonly ByteRange[], signal?: AbortSignal, holeBytes = HOLE_MIN_BYTES): Promise<void> {
+  /** Makes ranges read as zeros. Large ranges become holes, if the pool has holes. */
+  async zero(ranges: readonly ByteRange[], signal?: AbortSignal): Promise<void> {
     let buffer: Buffer | undefined;
     for (const range of union(ranges, [])) {
-      if (range.length >= holeBytes) {
+      if (range.length >= HOLE_MIN_BYTES) {
         if (await this.#punch(range)) continue;
         await this.#discard(range);
       }
-      buffer ??= pageAlignedBuffer(CHUNK_BYTES, 0);
-      for (const piece of cutAtMultiples([range], CHUNK_BYTES)) {
+      buffer ??= pageAlignedBuffer(ZEROS_BYTES_MAX, 0);
+      for (const piece of cutAtMultiples([range], ZEROS_BYTES_MAX)) {
         signal?.throwIfAborted();
         const bytes = buffer.subarray(0, piece.length);
         await this.read([piece], bytes);

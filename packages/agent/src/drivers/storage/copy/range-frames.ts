@@ -6,17 +6,17 @@
  *     read    blocks, with the target's digests   blocks   the bytes that differ, a verdict per block, and a digest
  *     close                                       closed   the source still allows the copy, and nothing has changed
  *
- * The base is an older snapshot that the target has. The source may send the refusal of copy-frames.ts at any time.
+ * The base is an older snapshot that the target has. The source may send a `refusal` in place of any answer.
  * Both sides send keep-alive frames while they work on their disks.
  */
 import { createCipheriv } from 'node:crypto';
 import { imageIdSchema } from '@n3x/core/model/image/image';
-import { snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume/volume';
+import { fileSystemSchema, snapshotIdSchema, volumeSizeSchema, volumeUidSchema } from '@n3x/core/model/volume/volume';
 import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
 import { z } from 'zod';
 import type { ByteRange } from '../pools/pool-driver.ts';
-import { copyHeaderSchema, encodeFrame, parse } from './copy-frames.ts';
+import { encodeFrame, parse } from './copy-frames.ts';
 import { endOf } from './ranges.ts';
 
 /** Maximum number of bytes in a block, the unit of comparisons. */
@@ -37,8 +37,12 @@ export const MAX_QUESTION_BYTES = 1 + READ_BLOCKS * ENTRY_BYTES;
 /** Longest payload from the source. */
 export const MAX_ANSWER_BYTES = 1 + READ_BYTES + READ_BLOCKS + BLOCK_DIGEST_BYTES;
 
-/** The first byte of each payload. The kinds of copy-frames.ts are lower. */
+/** Largest image in bytes: the size of the largest volume. */
+const IMAGE_BYTES_MAX = 64 * 1_048_576 * 1_048_576;
+
+/** The first byte of each payload. */
 export const KIND = {
+  refusal: 7,
   open: 16,
   facts: 17,
   map: 18,
@@ -76,11 +80,13 @@ const SCHEMAS = {
     key: z.hex().length(2 * BLOCK_DIGEST_BYTES),
   }),
   facts: z.object({
-    imageBytes: copyHeaderSchema.shape.imageBytes,
+    imageBytes: z.int().min(1).max(IMAGE_BYTES_MAX),
     /** Bytes that a full copy takes at most. */
     usedBytes: bytesSchema,
     /** What the volume's `stamp.json` says about it. Absent unless the image is a volume. */
-    stamp: z.object(copyHeaderSchema.shape).pick({ name: true, sizeMib: true, fsType: true, epoch: true }).optional(),
+    stamp: z
+      .object({ name: z.string().max(255), sizeMib: volumeSizeSchema, fsType: fileSystemSchema, epoch: z.int().min(0) })
+      .optional(),
     /** Present when the source has the base too. `changedBytes` is absent when its pool cannot tell the changes. */
     base: z.object({ bytes: bytesSchema, changedBytes: bytesSchema.optional() }).optional(),
   }),
@@ -88,6 +94,8 @@ const SCHEMAS = {
   ranges: z.object({ end: bytesSchema, data: rangesSchema, changes: rangesSchema }),
   close: z.object({}),
   closed: z.object({}),
+  /** Why the source sends nothing, or nothing more, and whether the same request may succeed later. */
+  refusal: z.object({ message: z.string().max(900), retriable: z.boolean() }),
   /**
    * In place of `open`: the stream belongs to a live migration. `move` is the log index at which that began, and
    * `purpose` says which of its streams this is. The source repeats this message if it agrees.

@@ -4,7 +4,6 @@ import type { Pace } from '../../../base/pace.ts';
 import type { ByteRange } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { CopyChannel } from './copy-channel.ts';
-import { isZero } from './copy-frames.ts';
 import { ImageFile } from './image-file.ts';
 import { surveyImage } from './image-survey.ts';
 import {
@@ -21,6 +20,7 @@ import {
   VERDICT,
 } from './range-frames.ts';
 import { bytesIn, firstAfter, intersect, span } from './ranges.ts';
+import { isZero } from './zeros.ts';
 
 /** An image that a host may read. */
 export interface Sending {

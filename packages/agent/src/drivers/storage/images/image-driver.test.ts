@@ -36,7 +36,7 @@ async function hosts(t: Test, reserveMib = 0) {
   const open = async () => {
     const [near, far] = duplexPair();
     void server.serve(far, 2);
-    return { duplex: near, hasRanges: true };
+    return near;
   };
   const host = (hostId: number) => {
     const member = () => ({ state: lab.state, hostId });

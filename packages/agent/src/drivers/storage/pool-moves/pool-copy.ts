@@ -9,9 +9,8 @@ import { rename, rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists } from '../../../base/files.ts';
 import { pause } from '../../../base/waiting.ts';
-import { CHUNK_BYTES } from '../copy/copy-frames.ts';
 import { requirePoolSpace } from '../copy/copy-link.ts';
-import { COPY_FILE, type CopyImage } from '../copy/copy-store.ts';
+import { CHUNK_BYTES, COPY_FILE, type CopyImage } from '../copy/copy-store.ts';
 import { copyData } from '../images/image-data.ts';
 import { IMAGE_FILE, usableFreeBytes } from '../pools/pool-driver.ts';
 import { mountPointOf } from '../volumes/share-mounts.ts';
@@ -104,7 +103,7 @@ export class PoolCopy {
     if (performance.now() - this.#checkedMs < CHECK_MS) return;
     await this.requireFreeSpace();
     const chunks = Math.floor(Math.min(doneBytes, this.source.bytes) / CHUNK_BYTES);
-    if (chunks > this.target.have) await this.target.sync(chunks);
+    if (chunks > this.target.have) await this.target.recordProgress(chunks);
     this.#checkedMs = performance.now();
   }
 

@@ -66,9 +66,8 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
       continue;
     }
     const began = performance.now();
-    const received = await CopyLink.use(`volume ${uid} of snapshot ${id}`, options, async (link) => {
-      if (!link.hasRanges) throw link.refused('its n3xd is too old for snapshots: upgrade it', true);
-      return await receiveRanges({
+    const received = await CopyLink.use(`volume ${uid} of snapshot ${id}`, options, async (link) =>
+      receiveRanges({
         link,
         image,
         pool,
@@ -79,8 +78,8 @@ export async function fetchSnapshot(options: FetchOptions): Promise<void> {
         admissions: options.admissions,
         trustMs: options.isForMove ? TRUST_MS.beforeMove : usualTrustMs,
         compareMs,
-      });
-    });
+      }),
+    );
     logReceived(journal, { snapshot: id, volume: uid, from: options.source.name }, received, began);
     // A replica usually arrives too quickly for its progress to be worth recording.
     if (compareMs === undefined || performance.now() - began > QUICK_FETCH_MS) await onDurable(received.imageBytes);

@@ -22,11 +22,11 @@ import {
   writtenSince,
 } from '../../guests/disk-views.ts';
 import { withControl } from '../../guests/guest-pause.ts';
-import { isZero } from '../copy/copy-frames.ts';
 import { ImageFile } from '../copy/image-file.ts';
 import { READ_BYTES } from '../copy/range-frames.ts';
 import { splitIntoReads } from '../copy/range-plan.ts';
 import { intersect, span, union } from '../copy/ranges.ts';
+import { isZero } from '../copy/zeros.ts';
 import { type ByteRange, IMAGE_FILE, type PoolDriver } from '../pools/pool-driver.ts';
 import type { ImageReader, ImageView, PooledImage } from '../pools/snapshot-images.ts';
 import { STAMP_FILE } from '../volumes/stamp.ts';

@@ -1,4 +1,4 @@
-/** For tests: a host with volumes and a host that copies them by chunks, as real peers on loopback. */
+/** For tests: a host with volumes and a host that copies them, as real peers on loopback. */
 import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -6,12 +6,13 @@ import { join } from 'node:path';
 import { type Duplex, duplexPair } from 'node:stream';
 import type { ServedVolume } from '@n3x/core/host/volumes/serving';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
-import { FrameDecoder } from '@n3x/core/wire/frame';
 import { exec } from '../../../base/exec.ts';
 import { Pace } from '../../../base/pace.ts';
-import { MemberStreams, VOLUME_PROTOCOL } from '../../../transport/member-streams.ts';
+import { RANGES_PROTOCOL } from '../../../transport/copy-streams.ts';
+import { MemberStreams } from '../../../transport/member-streams.ts';
 import { introduce, type LoopbackMember, loopbackMember, stopAll, until } from '../../../transport/test-loopback.ts';
-import { CHUNK_BYTES, MAX_COPY_FRAME_BYTES } from '../copy/copy-frames.ts';
+import { CHUNK_BYTES } from '../copy/copy-store.ts';
+import type { Received } from '../copy/range-receiver.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { writeStamp } from './stamp.ts';
 import { type CopyOptions, copyVolume } from './volume-copy.ts';
@@ -49,16 +50,8 @@ export async function digestOfFile(path: string): Promise<string> {
     .digest('hex');
 }
 
-/** Totals of the data that the source sent over a stream. */
-export interface Tally {
-  opened: number;
-  readonly frames: Record<'header' | 'same' | 'zero' | 'data' | 'end' | 'refusal', number>;
-}
-
 /** Manipulates data from the source: returns it, changes it, or cuts the stream by returning undefined. */
 export type Tamper = (piece: Buffer, bytesBefore: number) => Buffer | undefined;
-
-const KINDS = { 2: 'header', 3: 'same', 4: 'zero', 5: 'data', 6: 'end', 7: 'refusal' } as const;
 
 /** Two hosts with a volume to copy. */
 export class Copying {
@@ -97,7 +90,7 @@ export class Copying {
       maySendSnapshot: () => 'it has no snapshots',
       ...options,
     });
-    const base = { protocol: VOLUME_PROTOCOL, maxStreams: 8, log };
+    const base = { protocol: RANGES_PROTOCOL, maxStreams: 8, log };
     this.streams = new MemberStreams({
       ...base,
       node: near.node,
@@ -142,30 +135,23 @@ export class Copying {
     return join(this.directory, 'target', directory, IMAGE_FILE);
   }
 
-  /** Copies to the target and counts the received data. */
-  async copy(options: Partial<CopyOptions> = {}, tamper: Tamper = (piece) => piece): Promise<Tally> {
-    const tally: Tally = { opened: 0, frames: { header: 0, same: 0, zero: 0, data: 0, end: 0, refusal: 0 } };
-    const openStream = async () => {
-      tally.opened += 1;
-      return { duplex: watched(await this.streams.open(1), tamper, tally), hasRanges: false };
-    };
-    await copyVolume({
+  /** Copies to the target. */
+  copy(options: Partial<CopyOptions> = {}, tamper: Tamper = (piece) => piece): Promise<Received | undefined> {
+    return copyVolume({
       store: this.target,
       volume: VOLUME,
       move: MOVE,
       signal: new AbortController().signal,
-      source: { name: 'n1', open: openStream },
+      source: { name: 'n1', open: async () => tampered(await this.streams.open(1), tamper) },
       onDurable: () => undefined,
       ...options,
     });
-    return tally;
   }
 }
 
-/** Wraps a stream to count and manipulate its incoming data. */
-function watched(duplex: Duplex, tamper: Tamper, tally: Tally): Duplex {
+/** Wraps a stream to manipulate its incoming data. */
+function tampered(duplex: Duplex, tamper: Tamper): Duplex {
   const [near, far] = duplexPair();
-  const decoder = new FrameDecoder(MAX_COPY_FRAME_BYTES);
   let bytes = 0;
   far.on('error', () => undefined);
   duplex.on('error', (error) => near.destroy(error));
@@ -180,10 +166,6 @@ function watched(duplex: Duplex, tamper: Tamper, tally: Tally): Duplex {
       near.destroy(new Error('the connection was cut'));
       return;
     }
-    decoder.push(piece, (payload) => {
-      const kind = KINDS[payload[0] as keyof typeof KINDS];
-      tally.frames[kind] += 1;
-    });
     if (far.write(given)) return;
     duplex.pause();
     far.once('drain', () => duplex.resume());

@@ -1,17 +1,18 @@
-import { open, readdir, readFile, stat } from 'node:fs/promises';
+import { open, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import t from 'tap';
 import { Pace } from '../../../base/pace.ts';
-import { VOLUME_PROTOCOL } from '../../../transport/member-streams.ts';
+import { RANGES_PROTOCOL } from '../../../transport/copy-streams.ts';
 import { loopbackNode, stopAll, until } from '../../../transport/test-loopback.ts';
-import { CHUNK_BYTES, chunksOf, encodeCopyFrame } from '../copy/copy-frames.ts';
-import { COPY_FILE } from '../copy/copy-store.ts';
+import { CHUNK_BYTES, COPY_FILE } from '../copy/copy-store.ts';
+import { BLOCK_BYTES, encode, encodeRead, READ_BYTES } from '../copy/range-frames.ts';
 import { Copying, digestOfFile, MOVE, putVolume, type Tamper, VOLUME } from './test-copying.ts';
 
 /** Sixteen chunks, five of them with data. */
 const CHUNKS = ['a', undefined, 'b', 'c', undefined, undefined, 'd', ...Array(8).fill(undefined), 'e'] as const;
-const DATA = CHUNKS.filter((chunk) => chunk !== undefined).length;
+const DATA_BYTES = CHUNKS.filter((chunk) => chunk !== undefined).length * CHUNK_BYTES;
+const OPENING = encode('open', { image: { uid: VOLUME.uid, move: MOVE }, key: '00'.repeat(16) });
 
 /** Cuts the stream once so many bytes have come. */
 const cutAfter =
@@ -24,20 +25,18 @@ const copies = (copying: Copying) => copying.target.list(() => undefined).then((
 t.test('a copy is the same, byte by byte, and stays sparse', async (t) => {
   const copying = await Copying.create(t);
   await putVolume(copying.source, CHUNKS);
-  const { frames, opened } = await copying.copy();
-  t.same(frames, { header: 1, same: 0, zero: CHUNKS.length - DATA, data: DATA, end: 1, refusal: 0 });
-  t.equal(opened, 1);
+  t.equal((await copying.copy())?.sentBytes, DATA_BYTES);
   const image = copying.image('.v5-0.copy');
   t.equal(await digestOfFile(image), await digestOfFile(join(copying.directory, 'source/v5-0/volume.img')));
   const { size, blocks } = await stat(image);
   t.equal(size, CHUNKS.length * CHUNK_BYTES);
-  t.ok(blocks * 512 < (DATA + 1) * CHUNK_BYTES, `${blocks} blocks are taken`);
+  t.ok(blocks * 512 < DATA_BYTES + CHUNK_BYTES, `${blocks} blocks are taken`);
   const whole = { uid: 'v5-0', pool: 'default', move: MOVE, epoch: 7, copiedBytes: size, isWhole: true };
   t.same(await copying.target.list(() => undefined), { volumes: [], copies: [whole] }, 'it is no volume yet');
-  t.equal((await copying.copy()).opened, 0, 'what is whole is not copied again');
+  t.equal(await copying.copy(), undefined, 'what is whole is not copied again');
   await copying.target.accept(VOLUME, MOVE);
   t.match(await copying.target.find(VOLUME), { epoch: 7, stamp: { name: 'data', sizeMib: 4, move: MOVE } });
-  t.equal((await copying.copy()).opened, 0, 'and never over the volume that it has become');
+  t.equal(await copying.copy(), undefined, 'and never over the volume that it has become');
   await until('nobody reads', () => copying.server.readers === 0);
 });
 
@@ -58,7 +57,7 @@ t.test('wherever a copy breaks off, the next goes on there', async (t) => {
   await putVolume(copying.source, CHUNKS);
   const expected = await digestOfFile(join(copying.directory, 'source/v5-0/volume.img'));
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.nat(DATA * CHUNK_BYTES), { minLength: 1, maxLength: 3 }), async (cuts) => {
+    fc.asyncProperty(fc.array(fc.nat(DATA_BYTES), { minLength: 1, maxLength: 3 }), async (cuts) => {
       await copying.target.discard(VOLUME);
       for (const cut of cuts) {
         const have = (await copies(copying))[0]?.copiedBytes ?? 0;
@@ -74,21 +73,19 @@ t.test('wherever a copy breaks off, the next goes on there', async (t) => {
       }
       const [before] = await copies(copying);
       const chunks = (before?.copiedBytes ?? 0) / CHUNK_BYTES;
-      const { frames } = await copying.copy();
-      if (before?.isWhole === true) t.equal(frames.header, 0, 'nothing is left to do');
-      else t.equal(frames.same, chunks, 'what is here is compared');
-      t.equal(frames.data, CHUNKS.slice(chunks).filter((chunk) => chunk !== undefined).length, 'only the rest comes');
+      const rest = CHUNKS.slice(chunks).filter((chunk) => chunk !== undefined).length * CHUNK_BYTES;
+      t.equal((await copying.copy())?.sentBytes ?? 0, rest, 'only the rest comes');
       t.equal(await digestOfFile(copying.image('.v5-0.copy')), expected);
     }),
     { numRuns: 12 },
   );
 });
 
-t.test('a chunk that was altered on the way is refused', async (t) => {
+t.test('data that was altered on the way is refused', async (t) => {
   const copying = await Copying.create(t);
   await putVolume(copying.source, CHUNKS);
   const flip: Tamper = (piece, before) => {
-    const at = 2 * CHUNK_BYTES - before;
+    const at = DATA_BYTES - 1_000 - before;
     const bytes = Buffer.from(piece);
     if (at >= 0 && at < bytes.length) bytes[at] = (bytes[at] ?? 0) ^ 1;
     return bytes;
@@ -96,35 +93,26 @@ t.test('a chunk that was altered on the way is refused', async (t) => {
   await t.rejects(copying.copy({}, flip), {
     reason: 'CopyBroken',
     retriable: true,
-    message: 'the copy of volume v5-0 from host n1 is invalid: chunk 2 does not match its digest',
+    message: /^the copy of volume v5-0 from host n1 is invalid: the data at \d+ does not match its digest$/,
   });
-  t.match(await copies(copying), [{ copiedBytes: 2 * CHUNK_BYTES, isWhole: false }], 'what came before it stays');
-  await copying.copy();
+  t.match(await copies(copying), [{ isWhole: false }]);
+  t.equal((await copying.copy())?.sentBytes, CHUNK_BYTES, 'what came before it stays');
   t.match(await copies(copying), [{ isWhole: true }]);
 });
 
 t.test('what an earlier try has left is thrown away when it is not what the source has', async (t) => {
   const copying = await Copying.create(t);
   await putVolume(copying.source, CHUNKS);
-  const begin = () => t.rejects(copying.copy({}, cutAfter(3.5 * CHUNK_BYTES)), { message: /the connection was cut/ });
+  const begin = () => t.rejects(copying.copy({}, cutAfter(4.5 * CHUNK_BYTES)), { message: /the connection was cut/ });
   const expected = () => digestOfFile(join(copying.directory, 'source/v5-0/volume.img'));
   await begin();
-  {
-    await using file = await open(copying.image('.v5-0.copy'), 'r+');
-    await file.write('damaged', 10);
-  }
-  t.match(await copying.copy(), { opened: 2, frames: { data: DATA } }, 'its own chunk is damaged');
-  t.equal(await digestOfFile(copying.image('.v5-0.copy')), await expected());
-
-  await copying.target.discard(VOLUME);
-  await begin();
   await putVolume(copying.source, ['A', ...CHUNKS.slice(1)], 9);
-  t.match(await copying.copy(), { opened: 2, frames: { data: DATA } }, 'the source has a new stamp');
+  t.match(await copying.copy(), { sentBytes: DATA_BYTES }, 'the source has a new stamp');
   t.equal(await digestOfFile(copying.image('.v5-0.copy')), await expected());
   t.match(await copies(copying), [{ epoch: 9, isWhole: true }]);
 
   await putVolume(copying.source, ['Z', ...CHUNKS.slice(1)], 9);
-  t.match(await copying.copy({ move: 41 }), { opened: 1, frames: { same: 0, data: DATA } }, 'it is of another move');
+  t.match(await copying.copy({ move: 41 }), { sentBytes: DATA_BYTES }, 'it is of another move');
   t.match(await copies(copying), [{ move: 41, isWhole: true }]);
   t.equal(await digestOfFile(copying.image('.v5-0.copy')), await expected());
 });
@@ -137,23 +125,13 @@ t.test('the source says why it gives nothing, or nothing more', async (t) => {
   await putVolume(copying.source, CHUNKS);
   copying.mayServe = (readerId, { uid, move }) => ({ ok: false, message: `no ${uid} for ${readerId} and ${move}` });
   await refused(/^host n1 refuses to send volume v5-0: no v5-0 for 2 and 40$/);
-  let polls = 0;
-  copying.mayServe = () => {
-    polls += 1;
-    return polls < 10 ? { ok: true, volume: VOLUME } : { ok: false, message: 'the move was given up' };
-  };
-  await refused(/^host n1 refuses to send volume v5-0: the move was given up$/);
-  t.match(await copies(copying), [{ isWhole: false }]);
-  t.ok(((await copies(copying))[0]?.copiedBytes ?? 0) > 0, 'what has come stays');
-  // At the last poll of all it is stamped, because its VM was started there.
   copying.mayServe = () => ({ ok: true, volume: VOLUME });
+  // Its VM is started on the source once the copy has begun.
   const { source } = copying;
-  let finds = 0;
   const find = source.find.bind(source);
   source.find = async (volume) => {
-    finds += 1;
     const found = await find(volume);
-    return found === undefined || finds < CHUNKS.length + 2 ? found : { ...found, epoch: found.epoch + 1 };
+    return found === undefined || (await copies(copying)).length === 0 ? found : { ...found, epoch: found.epoch + 1 };
   };
   await refused(/volume v5-0 has changed since the copy began$/);
   t.match(await copies(copying), [{ isWhole: false }], 'a copy without its end is not whole');
@@ -168,7 +146,7 @@ t.test('who is no member may not open a stream', async (t) => {
   node.allowNonMembers(true);
   const signal = AbortSignal.timeout(60_000);
   const connection = await stranger.node.connect(node.peerId, node.addresses(), signal);
-  const stream = await connection.newStream([VOLUME_PROTOCOL], { signal });
+  const stream = await connection.newStream([RANGES_PROTOCOL], { signal });
   await until('it is cut', () => stream.status !== 'open');
   t.equal(copying.server.readers, 0);
   t.ok(copying.lines.some((line) => line.startsWith('transport.streamRefused')));
@@ -184,13 +162,10 @@ t.test('the number of concurrent copies is limited', async (t) => {
   for (const { uid } of volumes) contents.add(await digestOfFile(copying.image(`.${uid}.copy`)));
   t.equal(contents.size, 4);
   await until('nobody reads', () => copying.server.readers === 0);
-  // They wait for the speed limit.
-  copying.pace.set(1);
-  void copying.pace.take(3_600 * 1_048_576);
   const held = await Promise.all([1, 2, 3, 4].map(() => copying.streams.open(1)));
   for (const duplex of held) {
     duplex.on('error', () => undefined);
-    duplex.write(encodeCopyFrame({ kind: 'request', request: { uid: 'v5-0', move: MOVE, have: 0 } }));
+    duplex.write(OPENING);
   }
   await until('they are served', () => held.every((duplex) => duplex.readableLength > 0));
   await t.rejects(copying.copy({ volume: { ...VOLUME, uid: 'v5-9' } }), {
@@ -213,9 +188,14 @@ t.test('a reader that takes nothing holds the source back, and is not waited for
   await putVolume(copying.source, Array(64).fill('x'));
   const duplex = await copying.streams.open(1);
   duplex.on('error', () => undefined);
-  duplex.write(encodeCopyFrame({ kind: 'request', request: { uid: 'v5-0', move: MOVE, have: 0 } }));
+  duplex.write(OPENING);
+  const blocks = Array.from({ length: READ_BYTES / BLOCK_BYTES }, (_, at) => ({
+    offset: at * BLOCK_BYTES,
+    length: BLOCK_BYTES,
+  }));
+  for (let reads = 0; reads < 16; reads += 1) duplex.write(encodeRead(blocks));
   await until('it is given up', () => paced > 0 && copying.server.readers === 0);
-  t.ok(paced < 12 * CHUNK_BYTES, `${paced} bytes were read for it`);
+  t.ok(paced < 8 * READ_BYTES, `${paced} bytes were read for it`);
   const silent = await copying.streams.open(1);
   silent.on('error', () => undefined);
   silent.write(Buffer.from([0, 0]));
@@ -230,7 +210,7 @@ t.test('a reader that takes nothing holds the source back, and is not waited for
 t.test('a source that is away, still or talks nonsense is told of', async (t) => {
   const copying = await Copying.create(t);
   await putVolume(copying.source, CHUNKS);
-  const away = { name: 'n1', open: async () => ({ duplex: await copying.streams.open(9), hasRanges: false }) };
+  const away = { name: 'n1', open: () => copying.streams.open(9) };
   await t.rejects(copying.copy({ source: away }), { reason: 'SourceUnreachable', message: 'host 9 is unknown' });
   copying.pace.set(1);
   await copying.pace.take(64 * 1_048_576);
@@ -252,9 +232,9 @@ t.test('a source that is away, still or talks nonsense is told of', async (t) =>
   });
   copying.pace.set(0);
   for (const [answer, message] of [
-    [encodeCopyFrame({ kind: 'zero' }), /it begins with "zero"$/],
+    [encode('closed', {}), /a message of kind 23 came in place of "facts"$/],
     [Buffer.from([255, 0, 0, 0]), /the frame has \d+ bytes/],
-    [Buffer.from([0, 0, 0, 1, 99]), /unknown kind of copy message: 99/],
+    [Buffer.from([0, 0, 0, 2, 17, 123]), /a copy message is not valid JSON$/],
   ] as const) {
     let first = true;
     const nonsense: Tamper = () => {
@@ -264,19 +244,6 @@ t.test('a source that is away, still or talks nonsense is told of', async (t) =>
     };
     await t.rejects(copying.copy({}, nonsense), { reason: 'CopyBroken', message });
   }
-});
-
-t.test('a disk that has no room is told of before it is full', async (t) => {
-  const copying = await Copying.create(t);
-  await putVolume(copying.source, CHUNKS);
-  copying.target.driver('default').room = async () => ({ sizeBytes: 1_048_576, freeBytes: 1_048_576 });
-  await t.rejects(copying.copy(), {
-    reason: 'DiskFull',
-    retriable: true,
-    message:
-      /^pool default of this host has 1 MiB free, but needs up to \d+ MiB for volume v5-0: free some space there$/,
-  });
-  t.same(await readdir(join(copying.directory, 'target')).catch(() => []), []);
 });
 
 t.test('progress is durable as it is told', async (t) => {
@@ -292,8 +259,7 @@ t.test('progress is durable as it is told', async (t) => {
     noted.push(chunks);
   };
   await copying.copy({ onDurable: () => void onDurable() });
-  await until('all are read', () => noted.length === 3);
+  await until('all are read', () => noted.includes(300));
   t.equal(noted[0], 0);
-  t.ok((noted[1] ?? 0) >= 256);
-  t.equal(noted[2], chunksOf(300 * CHUNK_BYTES));
+  t.ok(noted.length >= 3, 'it is also told on the way');
 });

@@ -1,14 +1,8 @@
-/**
- * Copies a moving volume from another host to this one. The copy goes by ranges, which transfers only those that
- * differ. An older n3xd can only send the whole image in chunks.
- */
+/** Copies a moving volume from another host to this one. Only the ranges that differ are sent. */
 import type { HostVolume } from '@n3x/core/model/volume/volume';
-import { DriverFailure } from '../../../base/failure.ts';
-import { receiveChunks } from '../copy/chunk-receiver.ts';
-import { CHUNK_BYTES } from '../copy/copy-frames.ts';
 import { CopyLink, type LinkOptions } from '../copy/copy-link.ts';
 import { TRUST_MS } from '../copy/copy-receipt.ts';
-import type { CopyImage } from '../copy/copy-store.ts';
+import { CHUNK_BYTES, type CopyImage } from '../copy/copy-store.ts';
 import { type Received, type Receiving, receiveRanges } from '../copy/range-receiver.ts';
 import type { VolumeStore } from './volume-store.ts';
 
@@ -25,36 +19,21 @@ export interface CopyOptions extends LinkOptions {
 }
 
 /**
- * Resolves once the whole copy is durable and checked. It resolves at once if the copy is complete already, or has
- * become the volume. The result has the statistics of a copy by ranges, and is otherwise undefined. Rejects with a
- * `DriverFailure` or with an error of the file system. The next attempt for this move continues after the durable part.
+ * Resolves once the whole copy is durable and checked. It resolves at once, and to undefined, if the copy is complete
+ * already, or has become the volume. Rejects with a `DriverFailure` or with an error of the file system. The next
+ * attempt for this move continues after the durable part.
  */
 export async function copyVolume(options: CopyOptions): Promise<Received | undefined> {
-  const { store, volume, move, source, onDurable } = options;
-  // Chunks from an earlier attempt may be damaged, or come from another state of the source. Then start again, once.
-  for (let attempt = 1; attempt <= 2; attempt += 1) {
-    const image = await store.openCopy(volume, move);
-    if (image === undefined || image.isWhole) return undefined;
-    try {
-      const result = await CopyLink.use<Received | boolean>(`volume ${volume.uid}`, options, (link) =>
-        link.hasRanges ? byRanges(options, link, image) : receiveChunks({ link, image, volume, move, onDurable }),
-      );
-      // A copy by chunks returns true when it is complete, and false when the existing part differs from the source.
-      await (result === false ? image.clear() : image.finish());
-      onDurable();
-      if (result !== false) return result === true ? undefined : result;
-    } finally {
-      await image.close();
-    }
-  }
-  throw new DriverFailure(
-    'CopyBroken',
-    `volume ${volume.uid} keeps changing on host ${source.name} during the copy: stop all other programs that write to it`,
-    true,
-  );
+  const { store, volume, move, onDurable } = options;
+  const image = await store.openCopy(volume, move);
+  if (image === undefined || image.isWhole) return undefined;
+  const received = await CopyLink.use(`volume ${volume.uid}`, options, (link) => receive(options, link, image));
+  await image.finish();
+  onDurable();
+  return received;
 }
 
-function byRanges({ volume, move, base, onDurable }: CopyOptions, link: CopyLink, image: CopyImage): Promise<Received> {
+function receive({ volume, move, base, onDurable }: CopyOptions, link: CopyLink, image: CopyImage): Promise<Received> {
   return receiveRanges({
     link,
     image,
@@ -69,7 +48,7 @@ function byRanges({ volume, move, base, onDurable }: CopyOptions, link: CopyLink
       onDurable();
     },
     async onDurable(bytes) {
-      await image.sync(Math.floor(bytes / CHUNK_BYTES));
+      await image.recordProgress(Math.floor(bytes / CHUNK_BYTES));
       onDurable();
     },
   });

@@ -8,9 +8,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { Pace } from '../../../base/pace.ts';
-import { sendChunks } from '../copy/chunk-sender.ts';
 import { CopyChannel, IDLE_TIMEOUT_MS } from '../copy/copy-channel.ts';
-import { CHUNK_BYTES, chunksOf, decodeCopyFrame, encodeCopyFrame } from '../copy/copy-frames.ts';
 import { decode, encode, KIND, type LiveLink, MAX_QUESTION_BYTES, type Opening } from '../copy/range-frames.ts';
 import { type Sending, sendRanges } from '../copy/range-sender.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
@@ -83,15 +81,11 @@ export class VolumeServer {
     try {
       const firstFrame = await channel.next();
       if (firstFrame === undefined) throw new Refusal('the request names no volume', false);
-      // The first frame selects the protocol: a live migration's stream, a copy by ranges (`open`), or the older copy
-      // by chunks.
       if (firstFrame[0] === KIND.live) return this.#passOn(channel, readerId, decode('live', firstFrame));
-      const opening = firstFrame[0] === KIND.open ? decode('open', firstFrame) : undefined;
-      const wanted = opening?.image ?? {};
+      const opening = decode('open', firstFrame);
+      const wanted = opening.image;
       await this.#withinLimit('snapshot' in wanted ? 'snapshots' : 'imageId' in wanted ? 'images' : 'volumes', () =>
-        opening === undefined
-          ? this.#serveChunks(channel, readerId, firstFrame)
-          : this.#serveRanges(channel, readerId, opening),
+        this.#serveRanges(channel, readerId, opening),
       );
       await channel.close();
     } catch (error) {
@@ -132,23 +126,6 @@ export class VolumeServer {
     } finally {
       this.#readers[what] -= 1;
     }
-  }
-
-  /** Sends a whole volume in chunks, after the `have` chunks that the reader has already. Older hosts ask for this. */
-  async #serveChunks(channel: CopyChannel, readerId: NodeId, first: Buffer): Promise<void> {
-    const frame = decodeCopyFrame(first);
-    if (frame.kind !== 'request') throw new Refusal('the request names no volume', false);
-    const { request } = frame;
-    const found = await this.#allowedVolume(readerId, request);
-    const { stamp, usedBytes, bytes: imageBytes } = found;
-    if (imageBytes === 0) throw new Refusal(`the image of volume ${request.uid} is empty`, true);
-    if (request.have > chunksOf(imageBytes)) {
-      throw new Refusal(`volume ${request.uid} has fewer than ${request.have} chunks`, true);
-    }
-    const { name, sizeMib, fsType, epoch } = stamp;
-    const header = { name, sizeMib, fsType, epoch, imageBytes, usedBytes, chunkBytes: CHUNK_BYTES } as const;
-    const sending = this.#sending(channel, found, () => this.#allowedVolume(readerId, request, epoch));
-    await sendChunks(sending, header, request.have);
   }
 
   /**
@@ -224,9 +201,7 @@ export class VolumeServer {
     this.#options.journal.log('warn', 'volume.servingEnded', { reader: readerId, message: text });
     const message = (isRefusal ? text : `it failed there: ${text}`).replace(/\s*\n\s*/g, ' | ').slice(0, 900);
     try {
-      await channel.send(
-        encodeCopyFrame({ kind: 'refusal', refusal: { message, retriable: !isRefusal || error.retriable } }),
-      );
+      await channel.send(encode('refusal', { message, retriable: !isRefusal || error.retriable }));
       await channel.close();
     } catch {
       // The reader has left, so there is nobody to tell.

@@ -53,7 +53,7 @@ export interface ReceiveOrder {
 }
 
 async function dialOnce({ guest, source }: ReceiveOrder, session: Session, purpose: string): Promise<Duplex> {
-  const { duplex } = await source.open();
+  const duplex = await source.open();
   // Close after a delay, so that the last message can still be sent.
   session.own(() => setTimeout(() => duplex.destroy(), 250).unref());
   const channel = new CopyChannel(duplex, MAX_QUESTION_BYTES);
@@ -94,7 +94,7 @@ async function compare(
   { volume: { uid, pool }, image }: IncomingCopy,
 ): Promise<void> {
   const duplex = await dial(order, session, `compare-${uid}`);
-  const source = { name: order.source.name, open: () => Promise.resolve({ duplex, hasRanges: true }) };
+  const source = { name: order.source.name, open: () => Promise.resolve(duplex) };
   const wanted = { uid, move: session.transfer.move };
   const beganMs = performance.now();
   const received = await CopyLink.use(`volume ${uid}`, { source, signal: session.signal }, (link) =>

@@ -136,7 +136,7 @@ export async function startPair(t: Test, options: PairOptions = {}) {
   const open = async () => {
     const duplex = connect(join(root, 'link'));
     links.push(duplex);
-    return { duplex, hasRanges: true };
+    return duplex;
   };
   const outcome = (work: Promise<void>, session: Session) =>
     work.then(nothing, (error: unknown) => {

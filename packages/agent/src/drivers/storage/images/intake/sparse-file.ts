@@ -1,8 +1,8 @@
 /** Writes a download, an upload or an unpacked file from front to back, with little memory. Zeros become holes. */
 import type { FileHandle } from '../../../../base/disk.ts';
 import { countTransferred } from '../../copy/chunk-memory.ts';
-import { isZero } from '../../copy/copy-frames.ts';
 import { cutAtMultiples, endOf, span, union } from '../../copy/ranges.ts';
+import { isZero } from '../../copy/zeros.ts';
 
 /** The smallest hole. Each hole splits an extent, and a clone takes time for each extent. */
 export const HOLE_BYTES = 64 * 1024;
