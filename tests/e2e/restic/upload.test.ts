@@ -1,4 +1,4 @@
-/** How images get into a real repository and back: in both formats, through a mount and through a stage. */
+/** How images get into a real repository and back, through a mount and through a stage. */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
@@ -87,35 +87,33 @@ function failingAt(read: number): Upload['count'] {
   };
 }
 
-for (const isForOldHosts of [false, true]) {
-  for (const isStaged of [false, true]) {
-    const way = `format ${isForOldHosts ? 1 : 2}, ${isStaged ? 'staged' : 'mounted'}`;
-    withEachRestic(`${way}: a second backup reads the changes, and plain restic restores it`, async (t) => {
-      const vm = await vmWith(t, 81, [0, 20 * MIB + BLOCK, 40 * MIB, 81 * MIB - BLOCK]);
-      const first = await vm.save({ isForOldHosts, isStaged, stepBytes: 3 * BLOCK });
-      t.ok(first.hasSteps);
-      await vm.write(20 * MIB);
-      await vm.write(40 * MIB, true);
-      await vm.write(60 * MIB);
-      const parent = { id: first.id, base: 's1' };
-      const changed = [20 * MIB, 40 * MIB, 60 * MIB];
-      // restic finds the latest backup by its time.
-      const second = await vm.save({ isForOldHosts, isStaged, snapshot: 's2', parent, changed, days: 1 / 1440 });
-      t.same(second.reads, [2 * BLOCK, BLOCK]);
-      t.ok(await vm.isCurrent(second.id));
-      t.ok(await vm.isCurrent(second.id, { position: 0, offset: 60 * MIB }));
+for (const isStaged of [false, true]) {
+  const way = isStaged ? 'staged' : 'mounted';
+  withEachRestic(`${way}: a second backup reads the changes, and plain restic restores it`, async (t) => {
+    const vm = await vmWith(t, 81, [0, 20 * MIB + BLOCK, 40 * MIB, 81 * MIB - BLOCK]);
+    const first = await vm.save({ isStaged, stepBytes: 3 * BLOCK });
+    t.ok(first.hasSteps);
+    await vm.write(20 * MIB);
+    await vm.write(40 * MIB, true);
+    await vm.write(60 * MIB);
+    const parent = { id: first.id, base: 's1' };
+    const changed = [20 * MIB, 40 * MIB, 60 * MIB];
+    // restic finds the latest backup by its time.
+    const second = await vm.save({ isStaged, snapshot: 's2', parent, changed, days: 1 / 1440 });
+    t.same(second.reads, [2 * BLOCK, BLOCK]);
+    t.ok(await vm.isCurrent(second.id));
+    t.ok(await vm.isCurrent(second.id, { position: 0, offset: 60 * MIB }));
 
-      const guide = await readFile(new URL('../../../docs/guides/backups.md', import.meta.url), 'utf8');
-      const recipe = /```\n(test -f[^`]+)```/.exec(guide)?.[1]?.replace('20480M', '81M');
-      const [, selection = ''] = /^restic restore (.+) --target/m.exec(guide) ?? [];
-      const plain = ['--no-cache', '--repo', vm.path, '--password-file', vm.target.settings.keyFile];
-      const out = join(vm.home, 'out');
-      await must(['restic', ...plain, 'restore', ...selection.split(' '), '--target', out]);
-      await must(['env', '-C', out, 'sh', '-ec', `${recipe}`]);
-      t.equal((await run(['cmp', vm.image.path, join(out, 'data.img')])).code, 0);
-      t.equal(JSON.parse(await readFile(join(out, 'vm.json'), 'utf8')).format, isForOldHosts ? 1 : 2);
-    });
-  }
+    const guide = await readFile(new URL('../../../docs/guides/backups.md', import.meta.url), 'utf8');
+    const recipe = /```\n(test -f[^`]+)```/.exec(guide)?.[1]?.replace('20480M', '81M');
+    const [, selection = ''] = /^restic restore (.+) --target/m.exec(guide) ?? [];
+    const plain = ['--no-cache', '--repo', vm.path, '--password-file', vm.target.settings.keyFile];
+    const out = join(vm.home, 'out');
+    await must(['restic', ...plain, 'restore', ...selection.split(' '), '--target', out]);
+    await must(['env', '-C', out, 'sh', '-ec', `${recipe}`]);
+    t.equal((await run(['cmp', vm.image.path, join(out, 'data.img')])).code, 0);
+    t.equal(JSON.parse(await readFile(join(out, 'vm.json'), 'utf8')).format, 2);
+  });
 }
 
 withEachRestic('an unchanged backup stores no folder of pieces again, and a restore starts anywhere', async (t) => {

@@ -46,7 +46,7 @@ export async function mixedDisk(): Promise<string> {
 }
 
 /** Makes a repository in `directory`, with one backup of a VM `db`, whose volume `data` is this disk. */
-export async function backUp(directory: string, path: string, isForOldHosts = false) {
+export async function backUp(directory: string, path: string) {
   const settings = { repository: join(directory, 'repository'), keyFile: join(directory, 'key') };
   await createRepository(settings.repository);
   await writeFile(settings.keyFile, PASSWORD);
@@ -61,7 +61,6 @@ export async function backUp(directory: string, path: string, isForOldHosts = fa
     manifest: sampleManifest(size / 1_048_576),
     images: async () => [{ pooled: pooledFile(path), bytes: size, data }],
     facts: { cluster: 'c', schedule: null },
-    isForOldHosts,
     count: () => undefined,
   });
   return target;

@@ -7,16 +7,11 @@ import { INDEX_FILE, MANIFEST_FILE } from '@n3x/core/api/vm-archive';
 import { TAR_BLOCK, writeTar } from '@n3x/serve/tar';
 import t from 'tap';
 import { scratch } from '../base/test-scratch.ts';
+import { bytesIn } from '../drivers/storage/copy/ranges.ts';
 import { readArchive, writeArchive } from './archive.ts';
 import { writeIntoImages } from './image-writer.ts';
-import { type Piece, piecesOf, WINDOW_BYTES } from './pieces.ts';
+import { WINDOW_BYTES } from './pieces.ts';
 import { sampleImage, sampleManifest } from './test-backups.ts';
-
-async function listOf(pieces: AsyncIterable<Piece>): Promise<Piece[]> {
-  const list: Piece[] = [];
-  for await (const piece of pieces) list.push(piece);
-  return list;
-}
 
 t.test('archives of VMs', async (t) => {
   const directory = await scratch(t);
@@ -70,21 +65,9 @@ t.test('archives of VMs', async (t) => {
     await t.resolves(read(await buffer(writeArchive(sampleManifest(40), [{ ...image, data: [] }], () => undefined))));
   });
 
-  await t.test('holes and unchanged windows are not read', async (t) => {
-    const all = await listOf(piecesOf(image, 0, {}, () => undefined));
-    const earlier = Object.fromEntries(all.map(({ name, length }) => [name, length]));
+  await t.test('holes are not read', async (t) => {
     let bytes = 0;
-    const changed = { ...image, changes: [{ offset: 2 * WINDOW_BYTES, length: WINDOW_BYTES / 2 }] };
-    const again = await listOf(piecesOf(changed, 0, earlier, (more) => (bytes += more)));
-    t.same(
-      again.map(({ name }) => name),
-      all.map(({ name }) => name),
-    );
-    t.equal(bytes, 300);
-    const beside = { ...image, data: [], changes: [{ offset: 2 * WINDOW_BYTES, length: 1 }] };
-    const kept = await listOf(piecesOf(beside, 0, earlier, () => undefined));
-    t.equal(kept.at(-1)?.name, all.at(-1)?.name, 'outside of the changes, the earlier pieces say where data is');
-    const trimmed = await listOf(piecesOf({ ...changed, data: [] }, 0, earlier, () => undefined));
-    t.equal(trimmed.length, all.length - 1, 'a window that became a hole has no pieces');
+    await buffer(writeArchive(sampleManifest(40), [image], (more) => (bytes += more)));
+    t.equal(bytes, bytesIn(image.data));
   });
 });

@@ -44,9 +44,9 @@ async function* exportedFiles(
   const index: Index = { manifest: await sha256(manifestBytes), pieces: {} };
   yield [MANIFEST_FILE, manifestBytes];
   for (const [position, image] of images.entries()) {
-    for await (const { name, length, data } of piecesOf({ ...image, changes: undefined }, position, {}, onRead)) {
-      index.pieces[name] = length;
-      if (data !== undefined) yield [name, data];
+    for await (const { name, data } of piecesOf(image, position, onRead)) {
+      index.pieces[name] = data.length;
+      yield [name, data];
     }
   }
   // An image may be a view of a running VM's disk. `confirm` rejects unless all reads have returned data of one moment.

@@ -1,5 +1,5 @@
 /**
- * Splits the images of volumes into the pieces of backup format 1. A piece is a file with one range of data, named by
+ * Splits the images of volumes into the pieces of format 1, which exports have. A piece is a file with one range of data, named by
  * its offset and SHA-256. Long runs of zeros are left out. A `position` is a volume's place in the backup's list of
  * volumes.
  */
@@ -12,11 +12,6 @@ import type { PooledImage } from '../drivers/storage/pools/snapshot-images.ts';
 
 /** Images are read in windows of this many bytes. No piece crosses the boundary of a window. */
 export const WINDOW_BYTES = 16 * 1_048_576;
-/**
- * The fixed modification time of a piece's file. Format 2 adds the piece's version number (its stamp) to it, in
- * seconds.
- */
-export const PIECE_TIME_MS = 1e12;
 /** Zeros are found in blocks of this many bytes. */
 const BLOCK_BYTES = 4096;
 /** Fewer zero bytes than this do not end a piece, so that a fragmented image has few pieces. */
@@ -33,17 +28,14 @@ export const indexSchema = z.object({
    * no spaces.
    */
   pieces: z.record(z.string().regex(PIECE_NAME), z.int().min(1).max(WINDOW_BYTES)),
-  /** The snapshot that was read, and when all its data was last read. */
-  source: z.object({ cluster: z.string(), snapshot: z.string(), readAtMs: z.number() }).optional(),
 });
 /** `whole.json`. */
 export type Index = z.infer<typeof indexSchema>;
 
-/** One piece. It has no `data` when it is known from an earlier backup. */
-export interface Piece {
+/** One piece. */
+interface Piece {
   readonly name: string;
-  readonly length: number;
-  readonly data?: Buffer;
+  readonly data: Buffer;
 }
 
 /** The image of a volume to back up. Nobody writes to it. */
@@ -69,7 +61,7 @@ export function parsePieceName(name: string): { position: number; offset: number
 }
 
 /** The folder of the pieces of one volume. */
-export function folderOf(position: number): string {
+function folderOf(position: number): string {
   return `volumes/${String(position).padStart(2, '0')}`;
 }
 
@@ -105,34 +97,18 @@ export function mayHoldData(image: Image, window: readonly ByteRange[], earlier:
   return union(intersect(changed, image.data), without(intersect(window, earlier), changed));
 }
 
-/** The windows of the volume at `position`. Each has either the pieces that it keeps from `earlier`, or ranges to read. */
-export function* windowsOf(image: Image, position: number, earlier: Index['pieces']) {
-  const pieces = Object.entries(earlier).flatMap(([name, length]) => {
-    const place = parsePieceName(name);
-    return place?.position === position ? { name, offset: place.offset, length } : [];
-  });
-  const earlierByWindow = Map.groupBy(pieces, ({ offset }) => offset - (offset % WINDOW_BYTES));
-  for (let start = 0; start < image.bytes; start += WINDOW_BYTES) {
-    const window = span(start, Math.min(image.bytes, start + WINDOW_BYTES));
-    const old = earlierByWindow.get(start) ?? [];
-    const isSame = image.changes !== undefined && intersect(window, image.changes).length === 0;
-    yield { start, kept: isSame ? old : [], ranges: isSame ? [] : mayHoldData(image, window, old) };
-  }
-}
-
 /**
- * Yields the pieces of the volume at `position`, by rising offset. Holes are not read. Windows without changes are not
- * read either: their pieces come from `earlier`. `count` is called with the size of each read.
+ * Yields the pieces of the volume at `position`, by rising offset. Holes are not read. `count` is called with the size
+ * of each read.
  */
 export async function* piecesOf(
   image: Image,
   position: number,
-  earlier: Index['pieces'],
   count: (bytes: number) => void,
 ): AsyncGenerator<Piece, void> {
   await using file = await ImageFile.open(image.pooled, 'r');
-  for (const { start, kept, ranges } of windowsOf(image, position, earlier)) {
-    for (const { name, length } of kept) yield { name, length };
+  for (let start = 0; start < image.bytes; start += WINDOW_BYTES) {
+    const ranges = intersect(span(start, Math.min(image.bytes, start + WINDOW_BYTES)), image.data);
     if (ranges.length === 0) continue;
     const window = Buffer.alloc(Math.min(WINDOW_BYTES, image.bytes - start));
     for (const range of ranges) {
@@ -142,7 +118,7 @@ export async function* piecesOf(
     for (const { offset, length } of nonZeroRanges(window, MIN_GAP_BYTES)) {
       const piece = window.subarray(offset, offset + length);
       const name = `${folderOf(position)}/${String(start + offset).padStart(14, '0')}-${await sha256(piece)}`;
-      yield { name, length, data: piece };
+      yield { name, data: piece };
     }
   }
 }

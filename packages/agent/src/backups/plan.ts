@@ -1,6 +1,6 @@
 /**
- * The types that the backup writers of both formats share. A backup stores volumes as files called pieces. A plan
- * splits it into one or more runs of restic.
+ * The plan of a backup, as `window-plan.ts` makes it and `upload.ts` runs it. A backup stores volumes as files called
+ * pieces. A plan splits it into one or more runs of restic.
  */
 import type { Manifest } from '@n3x/core/model/backup/backup-job';
 import type { FileTree } from './file-tree.ts';

@@ -37,14 +37,13 @@ async function imagesOf({ images, signal }: Work, snapshot: Snapshot | undefined
 
 /** Stores the VM in the repository, and then the cluster's state and its templates if the action asks for them. */
 export async function save(work: Work, action: BackupActionOf<'save'>): Promise<BackupResult> {
-  const { target, manifest, snapshot, facts, parent, isForOldHosts } = action;
+  const { target, manifest, snapshot, facts, parent } = action;
   const stage = await work.stage(target.name);
   const restic = work.restic(target);
   const made = await upload({
     restic,
     manifest,
     facts,
-    isForOldHosts,
     stage,
     snapshot: snapshot?.id,
     parent: parent?.base && { id: parent.id, base: parent.base.id },

@@ -14,7 +14,6 @@ import { z } from 'zod';
 import type { RunResult } from '../base/exec.ts';
 import { COMPLETE_TAG, lastStep, stepTags, tagsOf } from './catalog.ts';
 import { type FileTree, folderWith, newFile, ParentLost } from './file-tree.ts';
-import { planHashed } from './hashed-plan.ts';
 import type { Plan, Source } from './plan.ts';
 import { type Restic, ResticError } from './restic.ts';
 import { hasProblem } from './restic-error.ts';
@@ -45,8 +44,6 @@ export interface Upload extends Source {
   readonly facts: BackupFacts;
   /** The tag of the final snapshot. Default: the tag of a VM's backup. */
   readonly tag?: string;
-  /** Whether it must be in the older format 1, which hosts of earlier releases can restore. */
-  readonly isForOldHosts?: boolean | undefined;
   /** A path whose base name becomes the prefix of this backup's staging folders. */
   readonly stage: string;
   /** Runs before the first write, when the repository is known to exist. */
@@ -186,7 +183,7 @@ class Uploader {
  * image cannot be read, no snapshot with the tag of a complete backup remains.
  */
 export async function upload(request: Upload): Promise<Uploaded> {
-  const { restic, manifest, isForOldHosts } = request;
+  const { restic, manifest } = request;
   let readBytes = 0;
   const count = (bytes: number): void => {
     readBytes += bytes;
@@ -195,7 +192,7 @@ export async function upload(request: Upload): Promise<Uploaded> {
   const planOf = async (parent: Source['parent'], stepId: Promise<string | undefined>): Promise<Plan> => {
     const source = { ...request, parent, count };
     const readBefore = readBytes;
-    const plan = await (isForOldHosts === true ? stepId.then(() => planHashed(source)) : planWindows(source, stepId));
+    const plan = await planWindows(source, stepId);
     request.expect?.(readBefore + plan.readBytes);
     return plan;
   };

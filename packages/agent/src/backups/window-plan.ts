@@ -29,9 +29,12 @@ import {
   pieceName,
   startOf,
 } from './piece-list.ts';
-import { type Image, PIECE_TIME_MS, withoutZeroEnd } from './pieces.ts';
+import { type Image, withoutZeroEnd } from './pieces.ts';
 import type { Plan, Run, RunLimits, Source } from './plan.ts';
 import { ResticError } from './restic.ts';
+
+/** The modification time of a piece's file, to which its stamp is added in seconds. */
+const PIECE_TIME_MS = 1e12;
 
 /** A restic snapshot that a backup can build on. */
 export type Parent = BackupListing & { readonly id: string };

@@ -40,8 +40,6 @@ export type BackupAction = { readonly job: string } & (
       readonly withState?: boolean;
       /** Templates on this host to store after the VM, unless the target already has them. */
       readonly templates?: readonly Image[];
-      /** Whether hosts of earlier releases must be able to restore it. */
-      readonly isForOldHosts?: true;
       /** An earlier backup, and the snapshot from which it was made. Either may be gone. */
       readonly parent?: { readonly id: string; readonly base: Snapshot | undefined };
     } & CapturedVm)
