@@ -19,33 +19,6 @@ function contentsOf(entries: readonly Entry[], { path, parent }: Entry): string 
   return items.join('\n');
 }
 
-/** The script of every redirect. It keeps the anchor, which the redirect for browsers without JavaScript cannot. */
-export const REDIRECT_SCRIPT = {
-  name: 'redirect.js',
-  text: "location.replace(document.querySelector('link[rel=canonical]').href + location.hash);\n",
-} as const;
-
-/** The document at the path `former`, which sends a browser on to `entry`. It needs no server. */
-export function redirectOf(former: string, entry: Entry): string {
-  const target = html(hrefOf(former, entry.path));
-  return `<!doctype html>
-<html lang="en">
-<head>
-<meta charset="utf-8">
-<meta http-equiv="content-security-policy" content="${POLICY}">
-<title>${html(entry.title)} · n3x</title>
-<link rel="icon" href="data:,">
-<link rel="canonical" href="${target}">
-<script src="${html(hrefOf(former, REDIRECT_SCRIPT.name))}"></script>
-<noscript><meta http-equiv="refresh" content="0; url=${target}"></noscript>
-</head>
-<body>
-<p>This page has moved: <a href="${target}">${html(entry.title)}</a></p>
-</body>
-</html>
-`;
-}
-
 /** The whole document of `entry`. `entries` are all pages in order. */
 export function documentOf(entries: readonly Entry[], entry: Entry, page: Rendered, version: string): string {
   const href = (path: string) => html(hrefOf(entry.path, path));

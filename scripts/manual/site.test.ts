@@ -4,8 +4,7 @@ import { posix } from 'node:path';
 import t from 'tap';
 import { createSearch, PAGES_FILE, type Page } from '../../packages/cli/src/sdk/manual/search.ts';
 import { allFiles, read, withoutComments } from '../../tests/architecture/sources.ts';
-import { FORMER_PATHS } from './former-paths.ts';
-import { fileOf, render } from './markdown.ts';
+import { render } from './markdown.ts';
 import { siteOf } from './site.ts';
 
 const site = siteOf((path) => readFileSync(new URL(`../../${path}`, import.meta.url)), '1.2.3');
@@ -26,18 +25,6 @@ t.test('each page is in the folder of its part', async (t) => {
     pages.filter(isAstray).map(({ path }) => path),
     [],
   );
-});
-
-t.test('every former path leads to a current file, and hides none', async (t) => {
-  const current = new Set(allFiles());
-  const broken = Object.entries(FORMER_PATHS).filter(([former, path]) => {
-    if (current.has(former) || !current.has(path)) return true;
-    const file = site.get(fileOf(former));
-    if (!path.endsWith('.md')) return file === undefined || String(file) !== String(site.get(fileOf(path)));
-    const targetOf = (link: RegExp) => posix.join(posix.dirname(fileOf(former)), link.exec(String(file))?.[1] ?? '');
-    return targetOf(/rel="canonical" href="(.*?)"/) !== fileOf(path) || !site.has(targetOf(/<script src="(.*?)"/));
-  });
-  t.same(broken, []);
 });
 
 t.test('every link of the site leads to a file and an anchor of it', async (t) => {

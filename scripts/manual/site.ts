@@ -5,8 +5,7 @@ import { dirname, join } from 'node:path';
 import { build } from 'esbuild';
 import { PAGES_FILE, type Page } from '../../packages/cli/src/sdk/manual/search.ts';
 import { CONTENTS, type Entry, entriesOf } from './contents.ts';
-import { formerPathsOf } from './former-paths.ts';
-import { documentOf, REDIRECT_SCRIPT, redirectOf } from './layout.ts';
+import { documentOf } from './layout.ts';
 import { fileOf, render } from './markdown.ts';
 
 /** Everything that the site is made from. `scripts/with-setup.sh` looks at the times of the same files. */
@@ -31,7 +30,7 @@ function digestOf(root: string): string {
   return hash.digest('hex');
 }
 
-/** The pages, pictures and redirects of the site, by name. `read` gets a path from the root of the repository. */
+/** The pages and pictures of the site, by name. `read` gets a path from the root of the repository. */
 export function siteOf(read: (path: string) => Buffer, version: string): Map<string, Uint8Array | string> {
   const entries = [HOME, ...entriesOf((path) => read(path).toString())];
   const paths = new Set(entries.map(({ path }) => path));
@@ -40,15 +39,9 @@ export function siteOf(read: (path: string) => Buffer, version: string): Map<str
     const { path, title, part, topics } = entry;
     const page = render(path, read(path).toString(), paths);
     files.set(fileOf(path), documentOf(entries, entry, page, version));
-    const formerPaths = formerPathsOf(path);
-    for (const former of formerPaths) files.set(fileOf(former), redirectOf(former, entry));
-    for (const picture of page.pictures) {
-      // A picture cannot redirect, so its former paths get a copy.
-      for (const name of [picture, ...formerPathsOf(picture)]) files.set(fileOf(name), read(picture));
-    }
-    return { path, formerPaths, file: fileOf(path), title, part, topics, sections: page.sections };
+    for (const picture of page.pictures) files.set(fileOf(picture), read(picture));
+    return { path, file: fileOf(path), title, part, topics, sections: page.sections };
   });
-  files.set(REDIRECT_SCRIPT.name, REDIRECT_SCRIPT.text);
   return files.set(PAGES_FILE.name, PAGES_FILE.prefix + JSON.stringify(pages));
 }
 

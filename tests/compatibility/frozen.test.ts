@@ -6,7 +6,7 @@ import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import t from 'tap';
 import type { ReleasedSchemas } from './outline.ts';
 
-const FIXTURES = ['schemas.json.gz', 'log', 'used.tgz', 'programs.tgz', 'verbs.jsonl'];
+const FIXTURES = ['schemas.json.gz', 'log', 'used.tgz', 'programs.tgz', 'verbs.jsonl', 'manual.txt'];
 
 /** The format of the last release. A build without the section "Unreleased" is a release itself. */
 function releasedFormat(changelog: string, newest: number): number {

@@ -64,7 +64,7 @@ try {
     await ctl(`vm snapshot db boot-${boot} --all-volumes`);
     const excluded = boot === 2 && canExclude ? ['logs'] : [];
     for (const volume of excluded) await ctl(`volume set db/${volume} --no-backup`);
-    const backup = /^backup (\w+)/.exec(await ctl('backup now db --timeout 400s'))?.[1] ?? '';
+    const backup = /^backup (\w+)/.exec(await ctl('backup create db --timeout 400s'))?.[1] ?? '';
     boots.push({ backup, images: await digestsOf(host, 'db'), excluded });
   }
   await ctl(`vm export db ${file('db.tar')} --timeout 400s`);

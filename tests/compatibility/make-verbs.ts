@@ -1,7 +1,7 @@
 /**
- * Writes `verbs.jsonl` into the folder of a released commit: every verb and flag of its n3xctl, with what it did.
+ * Writes `verbs.jsonl` into the folder of a released commit: every verb and flag in the help of its n3xctl, with what it did.
  *
- *     node tests/compatibility/make-verbs.ts 66b8f75
+ *     node tests/compatibility/make-verbs.ts 5c191af5
  *
  * This needs the commit in the history. The commit runs with today's npm packages.
  */
@@ -16,21 +16,7 @@ type Command = ReturnType<Build['buildProgram']>;
 const commit = commitArgument();
 
 /** Values by the name of an argument or flag, where a plain name will not do. */
-const SAMPLES: Record<string, string> = { change: 'a=b', token: 'TOKEN', '--token': '1', '--replicas': '1' };
-
-/** For a release without examples: what makes a command of the verbs that need more than their least. */
-const COMPLETIONS: Record<string, string> = {
-  'cluster set': 'voters=3',
-  'host set': 'x --zone a',
-  'vm create': 'x --vcpu 1',
-  'vm adopt': 'x --host y',
-  'project set': 'x vcpu=1',
-  'volume create': 'x data:1G',
-  'volume move': 'x --to y',
-  'lock run': 'x -- true',
-  'network create': 'x --ipv4 10.0.0.0/24',
-  'network set': 'x --hold 1h',
-};
+const SAMPLES: Record<string, string> = { change: 'a=b', token: 'TOKEN', '--token': '1' };
 
 /** Examples that serve until they are stopped, read built files, or turn to another machine. */
 const NOT_RUN = /^(ui|tofu serve|manual|host discover ssh)\b/;
@@ -53,18 +39,16 @@ async function record(build: Build, command: Command, verb: string): Promise<Rel
   const line = `${verb || 'version'} ${least}`.trim();
   const defaults = await valuesOf(build, line);
   const flags: ReleasedVerb['flags'] = {};
-  for (const { short, long, required, argChoices } of command.options.filter((one) => one.long !== '--version')) {
+  const shown = command.options.filter(({ long, hidden }) => !hidden && long !== '--version');
+  for (const { short, long, required, argChoices } of shown) {
     for (const name of [short, long].filter(Boolean)) {
-      for (const typed of required
-        ? (argChoices ?? [long === '--follow' ? 'none' : '7']).map((value) => `${name} ${value}`)
-        : [`${name}`]) {
+      for (const typed of required ? (argChoices ?? ['7']).map((value) => `${name} ${value}`) : [`${name}`]) {
         const values = Object.entries(await valuesOf(build, `${line} ${typed}`));
         flags[typed] = Object.fromEntries(values.filter(([key, value]) => !isDeepStrictEqual(defaults[key], value)));
       }
     }
   }
-  const examples = examplesOf(command);
-  if (examples.length === 0) examples.push(verb in COMPLETIONS ? `${verb} ${COMPLETIONS[verb]}` : line);
+  const examples = verb === '' ? [line] : examplesOf(command);
   return {
     verb,
     least,

@@ -33,7 +33,8 @@ export function terminal(cwd = '/', env: Record<string, string> = {}) {
   return { ...streams, stdin, env, cwd, startedAtMs: performance.now(), interrupted: new AbortController().signal };
 }
 
-function words(line: string): string[] {
+/** The words of a command line. Double quotes keep a word with spaces together. */
+export function words(line: string): string[] {
   return [...line.matchAll(/"([^"]*)"|(\S+)/g)].map(([word, quoted]) => quoted ?? (word === 'TOKEN' ? TOKEN : word));
 }
 

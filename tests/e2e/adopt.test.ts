@@ -92,10 +92,10 @@ await t.test('what is left on a host is listed, and cleaned on request', async (
   t.match(listed.stdout, /n2 +directory +\S+\.old\.removed +n3x/);
   t.match(listed.stdout, /n2 +own +- +its directory has no file "flake"/);
   t.match(await n1.ctl(['vm', 'adopt', 'own', '--host', 'n2']), { code: 1, stderr: /vm adopt own --flake FLAKE#HOST/ });
-  const first = await n1.ctl(['host', 'orphans', 'clean', 'n2', '--yes']);
+  const first = await n1.ctl(['host', 'orphans', 'delete', 'n2', '--yes']);
   t.match(first.stdout, /^directory \S+\.old\.removed: cleaned\n$/);
   t.same(await roots(), ['booted-old'], 'what n3x may not have made stays without consent');
-  const second = await n1.ctl(['host', 'orphans', 'clean', 'n2', '--yes', '--confirm']);
+  const second = await n1.ctl(['host', 'orphans', 'delete', 'n2', '--yes', '--force']);
   t.match(second.stdout, /^gc root \S+booted-old: cleaned\n$/);
   t.same([await roots(), await microvms()], [[], ['own']]);
 });

@@ -40,7 +40,7 @@ for (const release of ['b6bebde5', 'e5356626', 'bbaf659e', '5c191af5'] as const)
       await ok(host, 'vm start db2');
       t.match(await consoleOf(host, 'db2'), /mounted \/data .* boot 3 of this volume/);
       await ok(host, 'vm stop db2 --wait');
-      await ok(host, 'backup now db2');
+      await ok(host, 'backup create db2');
       t.equal((await listed()).length, boots.length + 1);
       await ok(host, 'backup verify --target vault');
     });

@@ -66,7 +66,7 @@ await t.test('a guest gets a binary value, and a host without the VM cannot read
   t.same(await readSealKeys(n1.dataDirectory), [], 'no key before the first secret');
   t.match(await store('set'), { version: 1, notes: [/recovery-key/] });
   await writeFile(file('key'), (await n1.call(['secret', 'recovery-key'])).stdout);
-  t.match(await n1.call(['secret', 'recovery-key']), { stdout: /^$/, stderr: /--replace/ });
+  t.match(await n1.call(['secret', 'recovery-key']), { stdout: /^$/, stderr: /--force/ });
   await writeFile(file('guest.nix'), '{ microvm.kernelParams = [ "tiny.digests" ]; }');
   await ctl(
     `vm create db --secret pw --memory 128M --no-ssh --host n2 --failover stay --stop-timeout 1s --module ${file('guest.nix')}`,

@@ -33,7 +33,7 @@ async function everything(): Promise<unknown> {
       ['vm', 'list'],
       ['host', 'list'],
       ['token', 'list'],
-      ['rollout', 'history'],
+      ['rollout', 'list'],
       ['events', '--lines', '1000'],
     ].map((args) => n1.json<{ items: unknown[] }>(args)),
   );

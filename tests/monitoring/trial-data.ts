@@ -50,7 +50,7 @@ export async function dataAlerts(cluster: Cluster, alerts: AlertWatch, dataPath:
   await ctl(n1, 'backup schedule create nightly --at 02:30 --keep 7d');
   say('its backup fails, because the repository is gone');
   await rename(repository, `${repository}.away`);
-  await n1.call(['backup', 'now', 'shop'], { timeoutMs: PATIENCE_MS });
+  await n1.call(['backup', 'create', 'shop'], { timeoutMs: PATIENCE_MS });
   // Longer than the alerts for replicas and snapshots need.
   await sleep(Math.max(90_000 + 600_000 / speed, 15_000 + 900_000 / speed));
   await noneFired(alerts, [LATE, FAILING]);

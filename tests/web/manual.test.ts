@@ -54,17 +54,6 @@ t.test('a chosen theme lasts, and pages can be read without JavaScript', async (
   t.equal(await plain.page.getByRole('searchbox').count(), 0);
 });
 
-t.test('a former address leads to its page, and keeps the anchor', async (t) => {
-  const { page } = await open(t, 'index.html');
-  await page.goto(`${urlOf('operations/alerts.html')}#n3xhostdown`, { waitUntil: 'commit' });
-  await page.waitForURL(`${urlOf('guides/alerts.html')}#n3xhostdown`);
-  t.equal(await page.locator(':target').textContent(), 'N3xHostDown');
-  await page.goBack();
-  t.equal(page.url(), urlOf('index.html'), 'the redirect is not in the history');
-  const plain = await open(t, 'errors.html', { javaScriptEnabled: false });
-  await plain.page.waitForURL(urlOf('reference/errors.html'));
-});
-
 for (const [name, colorScheme, width] of [
   ['light', 'light', 1400],
   ['dark', 'dark', 1400],

@@ -59,8 +59,8 @@ t.test('creating, listing, changing and deleting have one word each', async (t) 
 
 t.test('ls, rm and their like work on every noun, and only the preferred word is shown', async (t) => {
   const groups = new Map<string, readonly string[]>(Object.entries(WORDS));
-  for (const { path, name, means = name, formerly = name, command } of VERBS) {
-    for (const word of [means, formerly, ...(groups.get(means) ?? [])]) {
+  for (const { path, name, means = name, command } of VERBS) {
+    for (const word of [means, ...(groups.get(means) ?? [])]) {
       t.equal(commandNamed(command.parent ?? command, word), command, `${word} is ${path}`);
     }
     const help = command.createHelp();

@@ -14,8 +14,6 @@ export interface Verb<T extends OptionValues> {
   readonly name: string;
   /** The common action that this verb performs, if its name differs. The words for that action become aliases. */
   readonly means?: Action;
-  /** The verb's name in earlier releases, which stays an alias. Not needed if that is a word for its action. */
-  readonly formerly?: string;
   /** Whether its noun alone runs it. */
   readonly isDefault?: true;
   /**
@@ -92,7 +90,7 @@ export function verbsOf(noun: Command, terminal: Terminal): AddVerb {
     const { name, description, examples, notes, work, load } = verb;
     const command = noun.command(name, { isDefault: verb.isDefault === true }).description(description);
     DECLARED.set(command, verb);
-    command.aliases([...otherWords(name, verb.means), ...(verb.formerly === undefined ? [] : [verb.formerly])]);
+    command.aliases(otherWords(name, verb.means));
     if (work !== undefined) addWaiting(command, work.until, work.waits === true);
     if (notes !== undefined) command.addHelpText('after', `\n${notes}`);
     command.addHelpText('after', `\nExamples:\n${examples.map((line) => `  ${line}`).join('\n')}`);

@@ -303,7 +303,6 @@ export function addBackups(program: Command, terminal: Terminal): void {
   addSchedules(verbsOf(noun.command('schedule').description('make backups regularly'), terminal));
   add({
     name: 'create',
-    formerly: 'now',
     description: 'back up a VM with all its volumes',
     work: JOB,
     examples: ['n3xctl backup create web'],

@@ -120,7 +120,7 @@ export function prune(context: Context, _: readonly string[], flags: Flags): Pro
 /** `backup delete ID`. */
 export async function remove(context: Context, args: readonly string[], flags: Flags): Promise<void> {
   const [id = ''] = args;
-  // Ask only on a terminal, because scripts written for earlier releases do not pass --yes.
+  // Like `vm delete`, it never asks a script.
   await agree(context, `Deleting backup ${id}.`, id, flags.yes === true || context.terminal.stdin.isTTY !== true);
   return runJob(context, flags, () =>
     context.call('deleteBackup', { ...repositoryLimits(context), body: backupSelection(context, args, flags) }),

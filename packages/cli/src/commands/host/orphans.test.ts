@@ -40,15 +40,15 @@ t.test('what is left is shown, and cleaned only as far as is agreed', async (t) 
   t.match(JSON.parse((await orphans('n1', '-o', 'json')).stdout), {
     hosts: [{ host: 'n1', orphans: [OURS, OTHERS], unmanaged: [OWN] }],
   });
-  const dry = await orphans('clean', 'n1', '--dry-run');
+  const dry = await orphans('delete', 'n1', '--dry-run');
   t.match(dry.stdout, /n3x4x0/);
   t.notMatch(dry.stdout, /data.img/);
   t.match(dry.stderr, /^1 .*--force.*\n$/);
   t.same(api.seen('cleanOrphans'), [], 'nothing is cleaned');
-  t.match(await orphans('clean', 'n1'), { code: 2, stderr: /nothing was changed[\s\S]*--yes/ });
-  t.equal((await orphans('clean', 'n1', '--yes')).stdout, 'interface n3x4x0: cleaned\n');
-  t.equal((await orphans('clean', 'n1', '--yes')).stdout, 'host n1: nothing to clean\n');
-  const all = await orphans('clean', 'n1', '--yes', '--confirm');
+  t.match(await orphans('delete', 'n1'), { code: 2, stderr: /nothing was changed[\s\S]*--yes/ });
+  t.equal((await orphans('delete', 'n1', '--yes')).stdout, 'interface n3x4x0: cleaned\n');
+  t.equal((await orphans('delete', 'n1', '--yes')).stdout, 'host n1: nothing to clean\n');
+  const all = await orphans('delete', 'n1', '--yes', '--force');
   t.match(all.stdout, /^image .*data.img: cleaned\n$/);
   t.match(all.stderr, /data.img: .*EBUSY/);
   t.match((await orphans('n1')).stdout, /^no leftovers.*\n/);

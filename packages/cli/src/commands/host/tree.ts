@@ -6,7 +6,6 @@ import type { Terminal } from '../../terminal/terminal.ts';
 import { addAnnotate } from '../../verbs/annotate-verb.ts';
 import { atOption } from '../../verbs/moment.ts';
 import { shapeArgument } from '../../verbs/shape-argument.ts';
-import { acceptFlag } from '../../verbs/spellings.ts';
 import { type AddVerb, repeated, verbsOf, YES } from '../../verbs/verb.ts';
 import { addNewMachines } from './new-tree.ts';
 import { addPowerSwitch } from './power-tree.ts';
@@ -230,12 +229,11 @@ function addOrphans(add: AddVerb, terminal: Terminal): void {
     examples: ['n3xctl host orphans', 'n3xctl host orphans n1'],
     load: async () => (await import('./orphans.ts')).orphans,
   }).argument('[host]', 'name of the host (default: all reachable hosts)');
-  const clean = verbsOf(
+  verbsOf(
     orphans,
     terminal,
   )({
     name: 'delete',
-    formerly: 'clean',
     description: 'delete leftovers on a host',
     destructive: true,
     examples: ['n3xctl host orphans delete n1 --dry-run', 'n3xctl host orphans delete n1 default/v5-0 --yes'],
@@ -247,7 +245,6 @@ function addOrphans(add: AddVerb, terminal: Terminal): void {
     .option('--dry-run', 'show what would be deleted, and delete nothing')
     .option('--force', 'also delete leftovers that n3x may not have made')
     .option(...YES);
-  acceptFlag(clean, '--confirm', 'force');
 }
 
 function addShape(host: Command, terminal: Terminal): void {

@@ -18,17 +18,13 @@ t.test('it prints the contents, a page by any of its names, or one section', asy
   t.match(await manual('alerts#gone'), { code: 0, stdout: /^# Alerts/, stderr: /no section "gone"/ });
 });
 
-t.test('the paths that released builds print still work, also in their short forms', async (t) => {
+t.test('a path works as messages print it, and in its short forms', async (t) => {
   const wanted = {
-    'docs/operations/alerts.md#n3xhostdown': 'docs/guides/alerts.md#n3xhostdown',
-    'operations/failures#the-quorum-is-lost': 'docs/guides/failures.md#the-quorum-is-lost',
-    '(docs/operations/own-systems.md).': 'docs/guides/image-vms.md',
-    'docs/configuration.md': 'docs/reference/configuration.md',
-    'docs/decisions/moves.md': 'docs/internals/decisions/migration.md',
-    'live-moves.md': 'docs/guides/live-migration.md',
-    // Decisions have had these names too.
-    moves: 'docs/guides/migration.md',
-    'web-page': 'docs/guides/web-ui.md',
+    'guides/failures#the-quorum-is-lost': 'docs/guides/failures.md#the-quorum-is-lost',
+    '(docs/guides/image-vms.md).': 'docs/guides/image-vms.md',
+    'live-migration.md': 'docs/guides/live-migration.md',
+    // A decision has this name too.
+    migration: 'docs/guides/migration.md',
   };
   for (const [name, path] of Object.entries(wanted)) {
     t.same(await manual(name, '-q'), { code: 0, stdout: `${path}\n`, stderr: '' }, name);

@@ -24,13 +24,13 @@ async function loadPages(): Promise<readonly Page[]> {
 const urlOf = (page: Page, anchor: string) => withAnchor(pathToFileURL(join(MANUAL, page.file)).href, anchor);
 
 /**
- * Finds the first page whose current or former path ends with `name`. If there is none, throws `N3X_NOT_FOUND` when
+ * Finds the first page whose path ends with `name`. If there is none, throws `N3X_NOT_FOUND` when
  * `isPath` says that `name` is clearly a path, and otherwise returns undefined.
  */
 function pageNamed(pages: readonly Page[], name: string, isPath: boolean): Page | undefined {
   const end = `/${name.toLowerCase().replace(/\.md$/, '')}`;
   const isNamed = (path: string) => `/${path.toLowerCase()}`.replace(/\.md$/, '').endsWith(end);
-  const page = pages.find(({ path, formerPaths }) => isNamed(path) || formerPaths.some(isNamed));
+  const page = pages.find(({ path }) => isNamed(path));
   if (page !== undefined || !isPath) return page;
   const paths = pages.map(({ path }) => path);
   const near = nearest(name, paths);

@@ -169,7 +169,7 @@ t.test('without a name a command means the only rollout that fits', async (t) =>
   await ctl('status');
   t.match(api.seen('getRollout').at(-1)?.params, { name: 'b' }, 'the last one');
   t.match(
-    (await ctl('history')).stdout,
+    (await ctl('list')).stdout,
     /^NAME +STATE +HOSTS +AGE +TOOK +ACTION +WAITS FOR\na +done +1 ready +\w+ +90s +switch to github:me\/infra/,
   );
 });

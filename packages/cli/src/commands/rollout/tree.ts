@@ -94,7 +94,6 @@ The options below belong to the plan: "n3xctl rollout start" uses them.`,
     .option('--rollback', 'roll all its hosts back to their previous systems');
   add({
     name: 'list',
-    formerly: 'history',
     description: 'list the rollouts, oldest first',
     examples: ['n3xctl rollout list', 'n3xctl rollout list -o wide'],
     load: async () => (await import('./status.ts')).history,

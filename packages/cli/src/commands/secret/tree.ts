@@ -1,7 +1,6 @@
 /** Declares the `secret` verbs. */
 import { type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
-import { acceptFlag } from '../../verbs/spellings.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
 const SECRET = ['<secret>', 'name of the secret'] as const;
@@ -10,12 +9,9 @@ The value is never an argument, because other users can see those.`;
 
 const UNTIL_RESTARTED = { until: 'the VMs that use it have restarted' };
 
-/**
- * Adds the argument and the flags of a verb that stores a value. `--follow` is accepted as another name for
- * `--on-change`.
- */
+/** Adds the argument and the flags of a verb that stores a value. */
 function addValueFlags(command: Command): void {
-  acceptFlag(command, '--follow <mode>', 'on-change')
+  command
     .argument(...SECRET)
     // The verb rejects excess arguments itself, without echoing them: they may be the secret's value.
     .allowExcessArguments()
@@ -106,7 +102,7 @@ export function addSecrets(program: Command, terminal: Terminal): void {
     examples: ['n3xctl secret delete db-password'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...SECRET);
-  const recoveryKey = add({
+  add({
     name: 'recovery-key',
     description: 'create the key that opens the secrets in backups, and print it once',
     examples: ['n3xctl secret recovery-key > recovery-key.txt'],
@@ -114,7 +110,6 @@ export function addSecrets(program: Command, terminal: Terminal): void {
   })
     .option('--recipient <recipient>', 'use your own age key: its public half, age1...')
     .option('--force', 'replace the present key; older backups still need the old one');
-  acceptFlag(recoveryKey, '--replace', 'force');
   add({
     name: 'unlock',
     description: 'open locked secrets with the recovery key',

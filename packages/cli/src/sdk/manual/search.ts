@@ -18,8 +18,6 @@ export interface Section {
 export interface Page {
   /** Its Markdown file, from the root of the repository. */
   readonly path: string;
-  /** The paths that it had before. Older builds name them in their messages. */
-  readonly formerPaths: readonly string[];
   /** Its HTML file, from the root of the site. */
   readonly file: string;
   readonly title: string;

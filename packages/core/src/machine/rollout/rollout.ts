@@ -23,7 +23,7 @@ import { resumeDrains, suspendDrains } from './drains.ts';
 import { followOf } from './followed.ts';
 import { failuresOf, hostOf, hostsOf, listed } from './guard.ts';
 
-const NOT_FOUND_HINT = '`n3xctl rollout history` lists them';
+const NOT_FOUND_HINT = '`n3xctl rollout list` lists them';
 /** The subject of an event about a rollout. */
 export function aboutRollout({ name }: Pick<Rollout, 'name'>): { kind: 'rollout'; name: string } {
   return { kind: 'rollout', name };

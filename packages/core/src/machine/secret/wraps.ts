@@ -38,7 +38,7 @@ export function applySecretRecovery(
   const { recoveryRecipient: before, name } = cluster;
   if (before === recipient) return unchanged();
   if (before !== undefined && !replace) {
-    const message = `the cluster has a recovery key already (${before}), and cannot show it again: add --replace for a new one`;
+    const message = `the cluster has a recovery key already (${before}), and cannot show it again: add --force for a new one`;
     return no(ERROR_CODES.conflict, message, { recipient: before });
   }
   tx.put({ ...cluster, recoveryRecipient: recipient });
