@@ -57,16 +57,20 @@ function plain(line: string): string {
   return unquoted.map((word) => (/^\S+$/.test(word) ? word : `"${word}"`)).join(' ');
 }
 
+function withLastReplaced(line: string, word: string, replacement: string): string {
+  const all = line.split(' ');
+  return all.with(all.lastIndexOf(word), replacement).join(' ');
+}
+
 /** The line with what it lacks, as the parser's refusal tells. Undefined if it is no command. */
 async function completed(line: string): Promise<string | undefined> {
   const refusal = await refusalOf(parsers, line);
   if (refusal === undefined) return line;
   const { message } = refusal;
   const [, needed] = /required option '(?:-\w, )?(\S+) /.exec(message) ?? [];
-  const [, value, choice] = /'([^']*)' is invalid.* Allowed choices are ([^,.]+)/.exec(message) ?? [];
+  const [, value, choice = ''] = /'([^']*)' is invalid.* Allowed choices are ([^,.]+)/.exec(message) ?? [];
   if (needed !== undefined) return await completed(`${line} ${needed}`);
-  if (value !== undefined)
-    return await completed(line.replace(new RegExp(`(.*) ${RegExp.escape(value)}`), `$1 ${choice}`));
+  if (value !== undefined) return await completed(withLastReplaced(line, value, choice));
   if (/argument missing|missing required argument/.test(message)) return await completed(`${line} x`);
   if (!/outputHelp/.test(message)) console.log(`left out: ${line}: ${message.split('\n')[0]}`);
   return undefined;
@@ -93,7 +97,9 @@ for (const line of new Set(
     .map(plain),
 )) {
   const whole = await completed(line);
-  if (whole !== undefined) lines.add(`${whole}\n`);
+  if (whole !== undefined) lines.add(whole);
 }
-writeFileSync(join(import.meta.dirname, commit, 'manual.txt'), [...lines].sort().join(''));
-console.log(`wrote ${lines.size} lines to ${commit}/manual.txt`);
+// Of the lines that differ only in the order of their words, one is enough.
+const distinct = new Map([...lines].sort().map((line) => [line.split(' ').sort().join(' '), `${line}\n`]));
+writeFileSync(join(import.meta.dirname, commit, 'manual.txt'), [...distinct.values()].sort().join(''));
+console.log(`wrote ${distinct.size} lines to ${commit}/manual.txt`);

@@ -13,10 +13,8 @@ export function commandsOf(command: Command): Command[] {
   return [command, ...command.commands.flatMap(commandsOf)];
 }
 
-/** Makes a program throw in place of its output, its exit and its work. */
+/** Makes a program throw in place of its work. */
 function disarmed(program: Command): Command {
-  const ignore = (): void => undefined;
-  for (const one of commandsOf(program)) one.exitOverride().configureOutput({ writeOut: ignore, writeErr: ignore });
   return program.hook('preAction', () => {
     throw PARSED;
   });
@@ -37,6 +35,8 @@ async function intercepted(start: () => Promise<unknown>): Promise<Command> {
   }
   const [program] = programs;
   if (program === undefined) throw new Error('the program has parsed no command line');
+  const ignore = (): void => undefined;
+  for (const one of commandsOf(program)) one.exitOverride().configureOutput({ writeOut: ignore, writeErr: ignore });
   return disarmed(program);
 }
 

@@ -1,5 +1,4 @@
 /** Any host takes the question whether a host has followed a change, and the named one answers. */
-import { N3xError } from '@n3x/core/base/errors';
 import t from 'tap';
 import { guarded } from '../access/test-access.ts';
 import { withData } from '../access/test-data.ts';
@@ -16,7 +15,4 @@ t.test('a host answers about objects that the caller may see', async (t) => {
   for (const query of ['kind=vm&object=blog.web', 'kind=secret&object=pw', 'kind=network&object=lan', snapshot]) {
     t.equal((await ask(query)).status, 403, query);
   }
-  // The answer of an older n3xd to a route that it lacks.
-  lab.two.host.progress = () => Promise.reject(new N3xError('N3X_NOT_FOUND', 'that is not a route of this API'));
-  t.same(JSON.parse((await ask(own)).text), { state: 'failed', message: 'its n3xd is too old to tell' });
 });

@@ -220,6 +220,7 @@ export class TestHost implements ApiBackend {
       hostId: state === null ? null : this.hostId,
       peerId: `peer-${this.hostId}`,
       addresses: [],
+      secretsDirectory: '/run/n3x/secrets',
       role: state === null ? 'none' : 'leader',
       leaderId: state === null || !this.cluster.quorum ? 0 : 1,
       term: 1,

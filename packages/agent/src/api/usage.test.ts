@@ -52,8 +52,6 @@ t.test('usage of the cluster, a host and a VM', async (t) => {
   const tooMuch = { ...rest, items: [...items, ...items].map((item) => ({ ...item, host: 'n2' })) };
   t.same(namesOf(await withAnswer(200, tooMuch)), namesOf(all), 'a host speaks only for itself');
   t.match(usageOf(await withAnswer(200, { items: 1 })).unanswered, [{ host: 'n2', message: /not valid/ }]);
-  const unknown = JSON.parse((await get('/v1/later')).text);
-  t.match(usageOf(await withAnswer(404, unknown)).unanswered, [{ host: 'n2', message: /older n3xd/ }]);
   const stuck = await withAnswer(200, {}, 1);
   t.same(usageOf(stuck).unanswered, [{ host: 'n2', message: 'no answer within 1000 ms' }]);
   t.same(namesOf(stuck), ['n1', 'blog.one']);

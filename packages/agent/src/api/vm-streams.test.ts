@@ -363,6 +363,6 @@ t.test('a screen ends when its VM leaves, and the first host refuses VMs without
   remove(cluster, 'win', 2);
   t.equal(await readUntil(socket, /never/), '');
   t.ok(qemu.destroyed);
-  one.host.tunnels = () => Promise.reject(new Error('an older host does not know the route'));
+  one.host.tunnels = () => Promise.reject(new Error('the other host is not asked'));
   t.match(await readUntil(ask('web'), /never/), /N3X_REFUSED.*VM web has no VNC console/);
 });

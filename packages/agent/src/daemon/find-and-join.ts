@@ -11,16 +11,28 @@ import type { PeerNode } from '../transport/node.ts';
 /** Errors of a join that suggest that the members have moved. */
 const MOVED_ERROR_CODES: ReadonlySet<ErrorCode> = new Set([ERROR_CODES.unreachable, ERROR_CODES.identity]);
 
+/** Whether a member could not read a request, although this build has written it. */
+function isUnreadable(error: unknown): error is N3xError {
+  return error instanceof N3xError && error.code === ERROR_CODES.invalid;
+}
+
 /**
- * Like `joinCluster`. An older version of n3x refuses fields that it does not know, so a second request leaves them
- * out.
+ * Like `joinCluster`. A member of the last release refuses the facts that are new in this one, so a second request
+ * leaves them out. A member that refuses that one too has an earlier release.
  */
-const joinAnyVersion: typeof joinCluster = async (node, token, host, timeoutMs) => {
+const joinEitherRelease: typeof joinCluster = async (node, token, host, timeoutMs) => {
   try {
     return await joinCluster(node, token, host, timeoutMs);
   } catch (error) {
-    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.invalid) throw error;
+    if (!isUnreadable(error)) throw error;
+  }
+  try {
     return await joinCluster(node, token, { ...host, ...inOldestFormat(host.settings, host.facts) }, timeoutMs);
+  } catch (error) {
+    if (!isUnreadable(error)) throw error;
+    const { n3xVersion, commandFormats } = host.facts;
+    const message = `this host runs n3x ${n3xVersion}, and the cluster a release before command format ${commandFormats[0]}: upgrade the cluster first, or install its version here`;
+    throw new N3xError(ERROR_CODES.version, message, { details: { refusal: error.message } });
   }
 };
 
@@ -36,11 +48,11 @@ export async function findAndJoin(
   timeoutMs: number | undefined,
 ): Promise<JoinAccepted> {
   try {
-    return await joinAnyVersion(node, token, host, timeoutMs);
+    return await joinEitherRelease(node, token, host, timeoutMs);
   } catch (error) {
     if (exits.length === 0 || !(error instanceof N3xError) || !MOVED_ERROR_CODES.has(error.code)) throw error;
     const addresses = await findMembers(token, node.peerId, exits);
     if (addresses.length === 0) throw error;
-    return await joinAnyVersion(node, { ...token, addresses }, host, timeoutMs);
+    return await joinEitherRelease(node, { ...token, addresses }, host, timeoutMs);
   }
 }

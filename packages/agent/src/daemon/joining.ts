@@ -15,6 +15,7 @@ import { isConfined } from '@n3x/core/machine/user/guarded';
 import type { Cluster } from '@n3x/core/model/cluster/cluster';
 import type { HostRole } from '@n3x/core/model/host/host';
 import type { RequestOptions } from '../api/calls/backend.ts';
+import { N3X_VERSION } from '../base/version.ts';
 import type { JoinRequest, JoinResponse } from '../transport/join-messages.ts';
 import { hashTokenSecret } from '../transport/join-server.ts';
 import { provenFormerKeys } from '../transport/succession.ts';
@@ -58,7 +59,7 @@ export async function acceptJoin(
   if (cluster.commandFormat < oldestFormat || cluster.commandFormat > newestFormat) {
     throw new N3xError(
       ERROR_CODES.version,
-      `the cluster uses command format ${cluster.commandFormat}, but the host reads formats ${oldestFormat} to ${newestFormat}: install the cluster’s n3x version on it`,
+      `the host runs n3x ${request.facts.n3xVersion} with command formats ${oldestFormat} to ${newestFormat}, but the cluster uses format ${cluster.commandFormat}: install n3x ${N3X_VERSION} on it, like this member`,
     );
   }
   // A recovery stores these in any format, and an unfinished rollout then keeps the format from rising.
@@ -136,9 +137,8 @@ export async function createToken(
 
 /**
  * Chooses the addresses for a join token. The best address of each member comes first, beginning with this host and
- * then reachable voters. Their other addresses follow, up to the limit. That limit is lower while hosts with an older
- * version may join, because they cannot read more. Confined hosts are left out: they cannot admit anybody, and must not
- * see the token's secret.
+ * then reachable voters. Their other addresses follow, up to the limit. Confined hosts are left out: they cannot admit
+ * anybody, and must not see the token's secret.
  */
 export function tokenAddresses(
   state: ClusterState,

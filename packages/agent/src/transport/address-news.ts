@@ -12,9 +12,7 @@ import { errorText } from './error-text.ts';
 import { jsonExchange } from './json-exchange.ts';
 import type { Log, PeerNode } from './node.ts';
 
-/**
- * Protocol for news of addresses. Members with an older build do not know it, and learn addresses only from the log.
- */
+/** Protocol for news of addresses. */
 export const ADDRESS_PROTOCOL = '/n3x/addresses/1';
 
 /** Maximum number of hosts in one message and of addresses per host, and the maximum length of a message in bytes. */

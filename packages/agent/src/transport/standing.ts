@@ -1,10 +1,8 @@
 /**
  * Tells any host on request whether this host belongs to a cluster or is about to create one (its "standing"). A host
- * asks the others before it creates a cluster. A member with an older n3x does not know this protocol, but it accepts
- * joins, which shows that it is a member.
+ * asks the others before it creates a cluster.
  */
 import { z } from 'zod';
-import { JOIN_PROTOCOL } from './join-server.ts';
 import { jsonExchange } from './json-exchange.ts';
 import type { PeerNode } from './node.ts';
 
@@ -35,11 +33,7 @@ export async function askStanding(node: PeerNode, address: string, timeoutMs: nu
   const signal = AbortSignal.timeout(timeoutMs);
   const connection = await node.connectToAnyone(address, signal);
   try {
-    const stream = await connection.newStream([STANDING_PROTOCOL, JOIN_PROTOCOL], { signal });
-    if (stream.protocol === JOIN_PROTOCOL) {
-      stream.abort(new Error('the question is answered'));
-      return { member: true, founds: false };
-    }
+    const stream = await connection.newStream(STANDING_PROTOCOL, { signal });
     const exchange = jsonExchange(stream, MAX_BYTES);
     signal.addEventListener('abort', () => exchange.abort(new Error('no answer in time')), { once: true });
     return standingSchema.parse(await exchange.receive());

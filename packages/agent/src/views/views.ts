@@ -141,9 +141,6 @@ export function hostView(state: ClusterState, host: Host, leaderId: number): Hos
   const load = state.load(host.id);
   return {
     ...host,
-    // `trouble` says what ails a host. Released versions of n3xctl do not know the value `load` (n3xd gets too little
-    // processor time), so report it as `link` with an extra flag.
-    ...(host.trouble === 'load' && { trouble: 'link', overloaded: true }),
     leader: host.id === leaderId,
     capacity,
     used: { vcpu: load.vcpu, memoryMib: load.memoryMib },
@@ -239,7 +236,7 @@ export function clusterStatus(
   cluster: Cluster,
   local: LocalStatus,
   stale: boolean,
-): ClusterStatus {
+): Omit<ClusterStatus, 'warnings'> {
   const hosts = [...state.hosts()];
   // A host that is `leaving` still has its vote.
   const voters = hosts.filter((host) => host.membership === 'voter' || host.membership === 'leaving');

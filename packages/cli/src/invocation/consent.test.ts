@@ -10,7 +10,11 @@ async function start(t: Test, ...codes: string[]) {
   const api = await ApiDouble.start(t);
   const guard = (accept: readonly string[]) => {
     const lacking = codes.filter((code) => !accept.includes(code));
-    if (lacking.length > 0) throw consentRefusal(lacking.map((code) => ({ code, message: `${code} happens` })));
+    if (lacking.length > 0)
+      throw consentRefusal(
+        lacking.map((code) => ({ code, message: `${code} happens` })),
+        '1.0.0',
+      );
     return { changed: true, index: 12 };
   };
   const vm = makeVm({ spec: { source: { kind: 'inline' }, labels: { tier: 'prod' }, secrets: ['a', 'b'] } });

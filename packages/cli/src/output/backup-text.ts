@@ -59,7 +59,7 @@ function selectText({ settings }: ScheduleView): string {
 }
 
 /** Formats when the maintenance task `type` last passed. If it runs for two targets, the older result is shown. */
-function passedCell({ followUps = [] }: ScheduleView, type: string, paint: Paint, nowMs: number): string {
+function passedCell({ followUps }: ScheduleView, type: string, paint: Paint, nowMs: number): string {
   const own = followUps.filter((one) => one.type === type).sort((a, b) => (a.passedAtMs ?? 0) - (b.passedAtMs ?? 0));
   if (own[0] === undefined) return '-';
   const text = passedText(own[0], nowMs);
@@ -69,7 +69,7 @@ function passedCell({ followUps = [] }: ScheduleView, type: string, paint: Paint
 
 /** Everything about one schedule. */
 export function scheduleText(schedule: ScheduleView, paint: Paint, nowMs: number): string {
-  const { name, settings, nextAtMs, vms, followUps = [] } = schedule;
+  const { name, settings, nextAtMs, vms, followUps } = schedule;
   const results = MAINTENANCE_TASKS.flatMap(({ type, label }) => {
     const lines = followUps.filter((one) => one.type === type).map((one) => maintenanceText(schedule, one, nowMs));
     return (lines.length === 0 ? ['off'] : lines).map((line) => [label, line] as const);
@@ -99,7 +99,7 @@ export function scheduleTable(schedules: readonly ScheduleView[], paint: Paint, 
     { head: 'VMS', cell: ({ vms }) => (wide ? vms.join(',') || '-' : String(vms.length)) },
   ];
   for (const { type, head } of MAINTENANCE_TASKS) {
-    if (schedules.some(({ followUps }) => followUps?.some((one) => one.type === type)))
+    if (schedules.some(({ followUps }) => followUps.some((one) => one.type === type)))
       columns.push({ head, cell: (schedule) => passedCell(schedule, type, paint, nowMs) });
   }
   return renderTable(columns, schedules, wide);

@@ -121,7 +121,7 @@ export function clusterText(
   const phases = Object.entries(status.vmsByPhase).filter(([, count]) => count !== undefined && count > 0);
   const total = phases.reduce((sum, [, count]) => sum + (count ?? 0), 0);
   const detail = phases.map(([phase, count]) => `${count} ${phase}`).join(', ');
-  const { cluster, local, warnings = [] } = status;
+  const { cluster, local, warnings } = status;
   const { vcpuOvercommit } = cluster.settings;
   // Hosts whose state already has a warning need no line of their own.
   const hostsWithoutWarning = status.hosts.filter(

@@ -15,9 +15,8 @@ const RESOURCE_NAMES: Readonly<Record<QuotaResource, string>> = {
   snapshotMib: 'snapshots',
 };
 
-/** Formats an amount of a resource. The value is undefined for snapshots if n3xd is too old to count them. */
-function amount(resource: QuotaResource, value: number | undefined): string {
-  if (value === undefined) return '-';
+/** Formats an amount of a resource. */
+function amount(resource: QuotaResource, value: number): string {
   if (resource === 'vcpu' || resource === 'vms') return String(value);
   return value === 0 ? '0' : formatMemory(value);
 }

@@ -62,6 +62,6 @@ export function exposedLine(count: number | undefined): string {
 }
 
 /** Names the keys that can decrypt a secret after the loss of all hosts. */
-function recoveryKeysOf({ recoverable, backupTargets = [] }: SecretView): string[] {
+function recoveryKeysOf({ recoverable, backupTargets }: SecretView): string[] {
   return [...(recoverable ? ['the recovery key'] : []), ...backupTargets.map((name) => `the key of target ${name}`)];
 }

@@ -14,7 +14,7 @@ import { type Column, renderTable } from './table.ts';
 
 /** The age of a VM's newest copy of one kind, and what is wrong with it: `3h`, `2d,late`, `21s,partial`. */
 export function copyCell({ copies, backups }: VmView, kind: CopyKind, paint: Paint, nowMs: number): string {
-  // An older n3xd, and `vm list --at`, report only the time of the last backup.
+  // `vm list --at` reports only the time of the last backup.
   const {
     atMs = kind === 'backup' ? backups?.good[0]?.atMs : undefined,
     isCurrent,

@@ -17,6 +17,11 @@ import {
   TUNNEL_UPGRADE,
 } from '@n3x/core/api/schemas';
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
+import manifest from '../../package.json' with { type: 'json' };
+import { COMMAND_FORMAT } from '../sdk/client/version-mismatch.ts';
+
+/** The answer to `getVersion` of an n3xd of this build. */
+const OWN_BUILD = { version: manifest.version, api: 'v1', commandFormats: [COMMAND_FORMAT - 1, COMMAND_FORMAT] };
 
 /** A request as it came in, checked against its route's schemas. */
 export interface SeenRequest {
@@ -128,6 +133,9 @@ export class ApiDouble {
     for await (const chunk of request) chunks.push(Buffer.from(chunk));
     try {
       const seen = readRequest(request, response, Buffer.concat(chunks).toString());
+      // A client asks for the version after a refusal, which is no request of the command under test.
+      if (seen.operation === 'getVersion' && !this.#handlers.has('getVersion'))
+        return sendJson(response, 200, OWN_BUILD);
       this.requests.push(seen);
       await this.#answer(seen);
     } catch (error) {

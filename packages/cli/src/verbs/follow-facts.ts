@@ -17,7 +17,7 @@ const staleReadOptions = () => ({
   query: { consistency: 'stale' } as const,
 });
 
-/** Swallows API and connection errors. An older n3xd has no follows, and a user may lack the right to see them. */
+/** Swallows API and connection errors. A user may lack the right to see follows. */
 function ignoreApiError(error: unknown): undefined {
   if (error instanceof N3xError || error instanceof ConnectionError) return undefined;
   throw error;

@@ -2,9 +2,8 @@
 import { guarded } from '@n3x/agent/access/test-access';
 import { withData } from '@n3x/agent/access/test-data';
 import type { HostProgress } from '@n3x/core/api/progress-routes';
-import { ERROR_CODES } from '@n3x/core/base/errors';
 import t, { type Test } from 'tap';
-import { ApiDouble, apiError, HANG } from '../testing/api-double.ts';
+import { ApiDouble, HANG } from '../testing/api-double.ts';
 import { makeHost, makeNetwork, makeVm } from '../testing/objects.ts';
 import { runCli } from '../testing/run-cli.ts';
 
@@ -57,7 +56,7 @@ t.test('each verb asks its hosts until they are done, and only with --wait', asy
   }
 });
 
-t.test('a host that fails, hangs or is too old is named', async (t) => {
+t.test('a host that fails or hangs is named', async (t) => {
   const { api, ctl } = await setUp(t);
   const line = 'network shape lan lossy --wait';
   const ofFirst = [WORKING, DONE];
@@ -73,10 +72,6 @@ t.test('a host that fails, hangs or is too old is named', async (t) => {
     code: 6,
     stderr: /waiting for network lan on n1 \(it is busy\), n2 \(it has not answered\)/,
   });
-  api.on('getHostProgress', () => {
-    throw apiError(ERROR_CODES.notFound, 'that is not a route of this API');
-  });
-  t.match((await ctl(line)).stderr, /^[^\n]*accepted, but this n3xd is too old for --wait[^\n]*\n$/);
 });
 
 t.test('hosts have no work with a network that n3x does not connect', async (t) => {

@@ -1,7 +1,7 @@
 /** Waits until the hosts have applied a change. Each host is asked for its own progress. */
 
 import type { HostProgress, ProgressSubject } from '@n3x/core/api/progress-routes';
-import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
+import { ERROR_CODES } from '@n3x/core/base/errors';
 import { type Context, REQUEST_TIMEOUT_MS, WAIT_TIMEOUT_MS } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import { Deadline } from '../sdk/client/deadline.ts';
@@ -34,9 +34,7 @@ async function askProgress(
     return await context.call('getHostProgress', { deadline, signal, params: { name }, query });
   } catch (error) {
     if (isTransient(error)) return deadline === waitDeadline ? undefined : { state: 'working', message: error.message };
-    if (!isUnknownRoute(error)) throw error;
-    const message = 'the change is accepted, but this n3xd is too old for --wait: upgrade it, or ask another host';
-    throw new N3xError(ERROR_CODES.version, message);
+    throw error;
   }
 }
 

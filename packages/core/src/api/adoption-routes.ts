@@ -123,8 +123,8 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
       schema: z.object({
         host: z.string(),
         items: z.array(orphanSchema),
-        /** Volumes of another cluster or host, or that the cluster has forgotten; absent when an older n3xd answers. */
-        left: z.array(leftVolumeSchema).optional(),
+        /** Volumes of another cluster or host, or that the cluster has forgotten. */
+        left: z.array(leftVolumeSchema),
         /**
          * Files that n3x did not make, and kept when it removed a VM or a volume. Lists the newest 1,000; absent when
          * there are none.

@@ -170,8 +170,7 @@ export const COLLECTION_ROUTES = routeTable('collections', {
     method: 'GET',
     path: '/v1/export',
     summary: 'List objects as files declare them',
-    description:
-      '`items` has networks, projects, VMs and sets. `more` has the other kinds, which clients of 0.2.0 cannot apply.',
+    description: '`items` has networks, projects, VMs and sets. `more` has the other kinds.',
     access: { action: 'read', resource: 'vm', verb: 'list', anywhere: true },
     query: readQuerySchema.extend({ project: projectNameSchema.optional() }),
     answer: {

@@ -17,7 +17,7 @@ const amountsSchema = z.object({
   memoryMib: z.int(),
   diskMib: z.int(),
   vms: z.int(),
-  snapshotMib: z.int().optional(),
+  snapshotMib: z.int(),
 });
 
 /** A project as clients see it. */

@@ -163,11 +163,6 @@ export type PoolView = z.infer<typeof poolViewSchema>;
 
 /** A host as clients see it. */
 export const hostViewSchema = hostSchema.extend({
-  /**
-   * Set if the host lags because its n3xd gets too little processor time. The field `trouble`, which says why a host
-   * counts as unreachable, is then `link`, the value that earlier builds report.
-   */
-  overloaded: z.literal(true).optional(),
   leader: z.boolean(),
   /** Resources for VMs: in total, assigned and free. */
   capacity: amountSchema,
@@ -250,8 +245,8 @@ export const localStatusSchema = z.object({
   supervisor: z.enum(['systemd', 'direct']),
   /** How it confirms linearizable reads: `raft.reads` in its configuration. */
   reads: z.enum(['quorum', 'lease']),
-  /** Where it writes the secrets that it gets as files. Earlier releases do not send it. */
-  secretsDirectory: z.string().optional(),
+  /** Where it writes the secrets that it gets as files. */
+  secretsDirectory: z.string(),
   uptimeSeconds: z.number(),
   /** Set when the cluster was recovered without this host, which must join again. */
   superseded: z.literal(true).optional(),
@@ -281,8 +276,8 @@ export const clusterStatusSchema = z.object({
   }),
   hosts: z.array(hostViewSchema),
   vmsByPhase: z.partialRecord(vmPhaseSchema, z.int()),
-  /** As in `GET /v1/warnings`. An older n3xd leaves it out. */
-  warnings: z.array(warningSchema).optional(),
+  /** As in `GET /v1/warnings`. */
+  warnings: z.array(warningSchema),
   index: z.int(),
   stale: z.boolean(),
 });

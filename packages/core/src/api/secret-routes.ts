@@ -28,14 +28,14 @@ export const secretViewSchema = z.object({
   readers: z.array(z.string()),
   /** The former hosts that could read this version. */
   exposedBy: z.array(z.string()),
-  /** How to replace an exposed value. Earlier releases do not send it. */
+  /** How to replace an exposed value. */
   advice: z.string().optional(),
   /** How the cluster itself uses it. Only admins then read it, change it, or give it to a VM. */
   clusterUse: z.string().optional(),
   /** Whether the recovery key opens it. That is an age key which decrypts the secrets in backups. */
   recoverable: z.boolean(),
-  /** The backup targets whose keys open it too. Earlier releases do not send it. */
-  backupTargets: z.array(z.string()).optional(),
+  /** The backup targets whose keys open it too. */
+  backupTargets: z.array(z.string()),
 });
 /** A secret as clients see it. */
 export type SecretView = z.infer<typeof secretViewSchema>;

@@ -25,17 +25,17 @@ export const backupViewSchema = z.object({
   id: z.string(),
   target: z.string(),
   vm: z.string(),
-  /** Distinguishes VMs that have had the same name. Earlier releases do not send it. */
-  vmUid: z.string().optional(),
+  /** Distinguishes VMs that have had the same name. */
+  vmUid: z.string(),
   /** Set if this cluster has deleted that VM since. */
   vmDeleted: z.literal(true).optional(),
   /** The name of the cluster that made it. */
   cluster: z.string(),
-  /** The id of that cluster. Earlier releases do not send it. */
-  clusterId: z.string().optional(),
+  /** The id of that cluster. */
+  clusterId: z.string(),
   /** When its data was captured. */
   atMs: z.number(),
-  /** The log index of its job. Earlier releases do not send it. */
+  /** The log index of its job. Absent if an early release has made it. */
   order: z.int().optional(),
   /** Null for a backup that a user asked for. No retention deletes those. */
   schedule: z.string().nullable(),
@@ -61,11 +61,8 @@ export type TargetView = z.infer<typeof targetViewSchema>;
 export const scheduleViewSchema = backupScheduleSchema.omit({ agingIndex: true }).extend({
   nextAtMs: z.number(),
   vms: z.array(z.string()),
-  /**
-   * The state of its maintenance tasks: the copy to a second target, checks, and restore tests. Earlier releases do not
-   * send it.
-   */
-  followUps: z.array(standingSchema).optional(),
+  /** The state of its maintenance tasks: the copy to a second target, checks, and restore tests. */
+  followUps: z.array(standingSchema),
 });
 /** A schedule as clients see it. */
 export type ScheduleView = z.infer<typeof scheduleViewSchema>;

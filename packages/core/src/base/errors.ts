@@ -89,14 +89,6 @@ export class N3xError extends Error {
   }
 }
 
-/**
- * Whether the error means that an older n3xd lacks the route. In every release, the error for a missing object has
- * details, and this error has none.
- */
-export function isUnknownRoute(error: unknown): boolean {
-  return error instanceof N3xError && error.code === ERROR_CODES.notFound && error.details === undefined;
-}
-
 /** Joins the messages of an error and its causes with `: `, at most eight deep. */
 export function describeError(error: unknown): string {
   const parts: string[] = [];

@@ -5,7 +5,7 @@
  * finds typos. Protection against forgery comes from the secret.
  *
  * `n3x2.` fits several addresses per member. After the cluster id come the number of members (1) and, for each member,
- * its key, the number of its addresses (1) and the addresses. Older builds read `n3x1.` only.
+ * its key, the number of its addresses (1) and the addresses.
  */
 import { crc32 } from '../base/crc32.ts';
 import { ERROR_CODES, N3xError } from '../base/errors.ts';
@@ -46,8 +46,8 @@ export const TOKEN_RANDOM_BYTES = 24;
 
 /** Maximum number of addresses in a token. */
 export const MAX_TOKEN_ADDRESSES = 8;
-/** Maximum number of addresses in an `n3x1.` token, which every version of n3x can read. */
-export const MAX_PLAIN_TOKEN_ADDRESSES = 3;
+/** Maximum number of addresses in an `n3x1.` token. */
+const MAX_PLAIN_TOKEN_ADDRESSES = 3;
 /** Maximum number of members in a token. */
 export const MAX_TOKEN_MEMBERS = 3;
 
@@ -81,7 +81,7 @@ export function makeToken(random: Uint8Array, clusterId: string, addresses: read
 }
 
 /**
- * Encodes a token, in the form that every build can read if its addresses fit. Throws {@link N3xError} `N3X_INVALID`
+ * Encodes a token, as `n3x1.` if its addresses fit. Throws {@link N3xError} `N3X_INVALID`
  * when a field violates the rules of {@link JoinToken}.
  */
 export function encodeToken(token: JoinToken): string {

@@ -84,11 +84,11 @@ export function consequencesText(consequences: readonly Consequence[]): string {
 }
 
 /**
- * The refusal of a request that lacks consent. It has no error code of its own, because the released clients drop the
- * message of an unknown code.
+ * The refusal of a request that lacks consent, by an n3xd with `version`. n3xctl words its own question from the
+ * details. n3xctl 0.5.0 prints the message instead, and would drop the message of a new error code.
  */
-export function consentRefusal(consequences: readonly Consequence[]): N3xError {
-  const wayOut = `To accept that, use --yes in n3xctl, or accept=${codesOf(consequences).join(',')} in the API`;
+export function consentRefusal(consequences: readonly Consequence[], version: string): N3xError {
+  const wayOut = `To accept that, use accept=${codesOf(consequences).join(',')} in the API, or --yes in n3xctl. n3xctl 0.5.0 cannot accept it: upgrade it to the build of this n3xd, ${version}`;
   return new N3xError(ERROR_CODES.refused, `nothing was changed: ${consequencesText(consequences)}. ${wayOut}`, {
     details: { consequences: consequences.map(({ code, message }) => ({ code, message })) },
   });

@@ -162,7 +162,7 @@ export interface Note {
   readonly message: string;
 }
 
-/** The notes in an API response. An older n3xd sends no codes, and a newer one may send unknown codes. */
+/** The notes in an API response. A newer n3xd may send unknown codes. */
 export interface WithNotes {
   readonly notes?: readonly string[] | undefined;
   readonly noteCodes?: readonly string[] | undefined;

@@ -23,8 +23,7 @@ export interface Hello {
 /**
  * Why a host refuses a stream. The order is the code on the wire.
  * - `superseded`: the other host's cluster was recovered or restored, and continues under the id that this host uses.
- * - `notKnownYet`: the other host has joined more recently than this host's state shows. Older builds cannot read that
- *   reason, and just dial again.
+ * - `notKnownYet`: the other host has joined more recently than this host's state shows.
  */
 export const REFUSALS = ['version', 'wrongCluster', 'unknownMember', 'wrongHost', 'superseded', 'notKnownYet'] as const;
 

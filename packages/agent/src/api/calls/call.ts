@@ -147,7 +147,7 @@ export class Call<Id extends OperationId = OperationId> {
     const lacking = unaccepted(notes, this.#accepted).filter(({ code }) => isHarm(code));
     if (lacking.length === 0) return;
     if (this.dryRun !== undefined) this.dryRun.consequences.push(...lacking);
-    else if (!this.#isRetry()) throw consentRefusal(lacking);
+    else if (!this.#isRetry()) throw consentRefusal(lacking, this.backend.local().version);
   }
 
   /** Whether the log has this request already. It then gets its first result, and changes nothing. */

@@ -95,7 +95,6 @@ async function* ask({ backend, request, signal }: AuditCall, host: Host, path: s
   const tunnel = await openTunnel(backend, { type: 'there', hostId: host.id, hostName: host.name }, REACH_MS, '');
   try {
     const answer = await firstAnswer(tunnel, request, ANSWER_MS, undefined, path);
-    if (answer.statusCode === 404) throw new N3xError('N3X_VERSION', 'its n3xd is too old to have an audit log');
     // This call throws the error that the answer contains.
     if (answer.statusCode !== 200) await documentOf(answer);
     const chunks = answer.setEncoding('utf8')[Symbol.asyncIterator]();

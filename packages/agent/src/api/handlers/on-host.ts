@@ -41,10 +41,7 @@ export async function askNamedHost<T>(
   const details = { host: name };
   const answer = await withDeadline(forwardTo(call, host), call.timeoutMs, 'it', () => undefined).catch(
     (error: unknown) => {
-      const code = error instanceof N3xError ? error.code : undefined;
-      if (code === 'N3X_NOT_FOUND')
-        throw new N3xError('N3X_VERSION', `the n3xd of host ${name} is too old for this: upgrade it`, { details });
-      throw code === 'N3X_TIMEOUT'
+      throw error instanceof N3xError && error.code === 'N3X_TIMEOUT'
         ? new N3xError('N3X_UNREACHABLE', `host ${name} does not answer in time`, { details })
         : error;
     },

@@ -2,7 +2,6 @@
 import { snapshotNeed } from '@n3x/core/access/data-needs';
 import { projectOfObject } from '@n3x/core/access/needs';
 import type { HostProgress } from '@n3x/core/api/progress-routes';
-import { isUnknownRoute } from '@n3x/core/base/errors';
 import type { Call } from '../calls/call.ts';
 import { forwardTo, remoteHost } from './on-host.ts';
 
@@ -16,10 +15,5 @@ export async function getHostProgress(call: Call<'getHostProgress'>): Promise<Ho
   else if (project !== undefined) call.caller.require(snapshotNeed(call.stateNow(), 'snapshot.get', name));
   if (other === undefined) return await call.backend.progress(call.query);
   if (!other.reachable) return { state: 'failed', message: 'it is unreachable' };
-  try {
-    return (await forwardTo(call, other)) as HostProgress;
-  } catch (error) {
-    if (!isUnknownRoute(error)) throw error;
-    return { state: 'failed', message: 'its n3xd is too old to tell' };
-  }
+  return (await forwardTo(call, other)) as HostProgress;
 }

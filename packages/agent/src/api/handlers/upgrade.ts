@@ -41,10 +41,7 @@ export interface GuestUpgrade {
   readonly what: string;
   /** Whether one direction may end before the other. */
   readonly halfOpen: boolean;
-  /**
-   * Throws if the VM does not offer this connection. The host that takes the request checks this, because the VM's host
-   * may be too old to know.
-   */
+  /** Throws if the VM does not offer this connection. The host that takes the request checks this. */
   check?(vm: Vm): void;
   /** The permissions that it needs with this VM, beyond that of its route. */
   needs?(vm: Vm): Need[];

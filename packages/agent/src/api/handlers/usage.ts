@@ -4,7 +4,7 @@
  */
 import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import type { Usage, VmUsage } from '@n3x/core/api/usage-routes';
-import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
+import { N3xError } from '@n3x/core/base/errors';
 import type { Host } from '@n3x/core/model/host/host';
 import { type Vm, vmResources } from '@n3x/core/model/vm/vm';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
@@ -54,15 +54,11 @@ export async function ask<T>(
 ): Promise<T> {
   refuseSecondHop(call, name);
   const tunnel = await openTunnel(call.backend, { type: 'there', hostId: id, hostName: name }, connectMs, '');
-  const failure = (what: string) =>
-    new N3xError('N3X_UNREACHABLE', `host ${name} ${what}`, { details: { host: name } });
   try {
     const asking = askHost(tunnel, call.request, limitMs, name);
     const answer = schema.safeParse(await withDeadline(asking, limitMs, `asking host ${name}`, () => undefined));
     if (answer.success) return answer.data;
-    throw failure('sent figures that are not valid');
-  } catch (error) {
-    throw isUnknownRoute(error) ? failure('runs an older n3xd that lacks these figures: upgrade it') : error;
+    throw new N3xError('N3X_UNREACHABLE', `host ${name} sent figures that are not valid`, { details: { host: name } });
   } finally {
     tunnel.destroy();
   }

@@ -14,7 +14,18 @@ let made = 0;
 function backup(vm: string, daysAgo: number, clusterId = 'a'.repeat(32), cluster = 'home'): BackupView {
   const id = (++made).toString(16).padStart(8, '0').repeat(8);
   const atMs = Date.now() - daysAgo * DAY_MS;
-  return { id, target: 'vault', vm, cluster, clusterId, atMs, schedule: null, consistency: 'running', sizeMib: 1 };
+  return {
+    id,
+    target: 'vault',
+    vm,
+    vmUid: vm,
+    cluster,
+    clusterId,
+    atMs,
+    schedule: null,
+    consistency: 'running',
+    sizeMib: 1,
+  };
 }
 
 /** A cluster whose repository has these backups. Restores of the VMs in `refused` and `broken` fail. */

@@ -167,7 +167,7 @@ async function awaitTemplates(context: Context): Promise<N3xError | undefined> {
 /** Names the VMs that do not fit, and whatever else needs a person. */
 async function showWarnings(context: Context): Promise<void> {
   await settledVms(context, 'a host for each VM', ({ status }) => status.reason === 'StartRequested');
-  context.warn((await context.call('getCluster')).warnings?.map(warningText) ?? []);
+  context.warn((await context.call('getCluster')).warnings.map(warningText));
 }
 
 /** `cluster restore`. Fails unless every VM has its data. */

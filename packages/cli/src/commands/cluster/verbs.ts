@@ -1,7 +1,7 @@
 /** `cluster init`, `join`, `status`, `set` and `leave`. */
 
 import type { RouteResult } from '@n3x/core/api/routes';
-import { describeError, ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
+import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import type { Context } from '../../invocation/context.ts';
 import { clusterText, withoutQuorumText } from '../../output/cluster-text.ts';
@@ -69,14 +69,14 @@ const COVERAGE_MS = 3_000;
 
 /**
  * Fetches the coverage: a summary of what the loss of a host would cost. It never throws, so that `cluster status`
- * still works. Returns undefined for an older n3xd without this route.
+ * still works.
  */
-async function coverageOf({ client }: Context): Promise<string | undefined> {
+async function coverageOf({ client }: Context): Promise<string> {
   try {
     const query = { consistency: 'stale' } as const;
     return (await client.call('getCoverage', { deadline: new Deadline(COVERAGE_MS), query })).summary;
   } catch (error) {
-    return isUnknownRoute(error) ? undefined : `unknown: ${describeError(error)}`;
+    return `unknown: ${describeError(error)}`;
   }
 }
 

@@ -1,7 +1,7 @@
 /** `doctor [HOST]`: checks hosts for common problems, and prints the findings. */
 import { type Examination, examinationSchema, type Finding } from '@n3x/core/api/doctor-routes';
 import { examinationText, hasBadFinding } from '@n3x/core/api/doctor-text';
-import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
+import { N3xError } from '@n3x/core/base/errors';
 import { type Context, REQUEST_TIMEOUT_MS } from '../../invocation/context.ts';
 import { EXIT_CODES, ExitWith } from '../../output/exit-codes.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
@@ -24,19 +24,13 @@ function requestLimits({ timeoutMs, terminal }: Context) {
 }
 
 /**
- * Examines one host. A host that does not answer becomes a finding. So does one that is too old, if it is one of many.
+ * Examines one host. A host that does not answer becomes a finding. So does one whose answer n3xd cannot read, if it is one of many.
  */
 async function examineHost(context: Context, name: string, isOneOfMany: boolean): Promise<Examination> {
   try {
     return await context.call('examineHost', { ...requestLimits(context), params: { name } });
   } catch (error) {
     if (!(error instanceof N3xError)) throw error;
-    if (isUnknownRoute(error)) {
-      throw new N3xError(
-        'N3X_VERSION',
-        'this n3xd is too old for doctor: upgrade it, or run "n3xd doctor" of a newer version',
-      );
-    }
     const isSilent = error.code === 'N3X_UNREACHABLE' || error.code === 'N3X_TIMEOUT';
     if (!isSilent && !(isOneOfMany && error.code === 'N3X_VERSION')) throw error;
     const finding: Finding = {

@@ -81,7 +81,7 @@ t.test('lists and the status name why a host is away', async (t) => {
     makeHost({ name: 'n4', shutdownIndex: 7, reachable: false }),
     makeHost({ name: 'n5', restarting: { ...lease, cause: 'switch' } }),
     makeHost({ name: 'n6', restarting: { ...lease, cause: 'quorum' } }),
-    makeHost({ name: 'n7', reachable: false, trouble: 'link', overloaded: true }),
+    makeHost({ name: 'n7', reachable: false, trouble: 'load' }),
   ];
   api.on('listHosts', () => ({ items: hosts, index: 8, stale: false }));
   api.on('getHost', ({ params }) => hosts.find(({ name }) => name === params['name']) ?? makeHost());

@@ -23,7 +23,7 @@ t.test('what is left is shown, and cleaned only as far as is agreed', async (t) 
     index: 1,
     stale: false,
   }));
-  api.on('listOrphans', ({ params }) => ({ host: params['name'] ?? '', items }));
+  api.on('listOrphans', ({ params }) => ({ host: params['name'] ?? '', items, left: [] }));
   api.on('listFound', ({ params }) => ({ host: params['name'] ?? '', items: [OWN] }));
   api.on('cleanOrphans', ({ params, body }) => {
     const { all } = body as { all: boolean };
@@ -57,7 +57,7 @@ t.test('what is left is shown, and cleaned only as far as is agreed', async (t) 
 t.test('an orphan that appears during the prompt is not deleted unseen', async (t) => {
   const api = await ApiDouble.start(t);
   const items: (typeof OURS | typeof OTHERS)[] = [OURS];
-  api.on('listOrphans', () => ({ host: 'n1', items }));
+  api.on('listOrphans', () => ({ host: 'n1', items, left: [] }));
   api.on('cleanOrphans', () => ({ host: 'n1', cleaned: items, failed: [] }));
   const confirm = async (meanwhile: () => void) => {
     const stdin = Object.assign(new PassThrough(), { isTTY: true });

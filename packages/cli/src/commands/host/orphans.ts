@@ -155,7 +155,7 @@ async function scanHost(context: Context, host: string): Promise<HostOrphans> {
     host,
     orphans: orphans.items,
     unmanaged: unmanaged.items,
-    left: orphans.left ?? [],
+    left: orphans.left,
     setAside: orphans.setAside,
     oldCopies: orphans.oldCopies,
   };

@@ -1,5 +1,4 @@
 /** Implements the `key` verbs, which manage API keys. */
-import { N3xError } from '@n3x/core/base/errors';
 import { grantText } from '@n3x/core/model/user/role';
 import { parseInvitation } from '../../contexts/invitation.ts';
 import { keySecret } from '../../contexts/key-secret.ts';
@@ -55,11 +54,8 @@ export async function revoke(context: Context, [text = '']: readonly string[]): 
   const name = idOrName(text);
   // An id, or a name that includes its project, needs no project added.
   const project = /^[0-9a-f]{16}$|\./.test(name) ? undefined : namedProject(context, {});
-  const send = (reference: string) => context.call('revokeKey', { params: { name: reference } });
-  const answer = await send(project === undefined ? name : `${project}.${name}`).catch((error: unknown) => {
-    // An older n3xd has cluster-wide key names, and refuses a name with a project.
-    if (project === undefined || !(error instanceof N3xError) || error.code !== 'N3X_INVALID') throw error;
-    return send(name);
+  const answer = await context.call('revokeKey', {
+    params: { name: project === undefined ? name : `${project}.${name}` },
   });
   await context.show({ name, ...answer }, { names: [name], text: () => `key ${name}: revoked\n` });
 }

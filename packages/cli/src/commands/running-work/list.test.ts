@@ -130,10 +130,10 @@ t.test('every kind of work is listed, and nothing else', async (t) => {
   t.same(items[1], { kind: 'host', name: 'n1', work: 'draining', host: 'n1', detail: '2 VMs left', sinceMs: EPOCH_MS });
 });
 
-t.test('following tells what begins and ends, without the kinds that are refused or unknown', async (t) => {
+t.test('following tells what begins and ends, without the kinds that are refused', async (t) => {
   const api = await idle(t);
   api.on('listHosts', () => Promise.reject(new N3xError(ERROR_CODES.forbidden, 'no')));
-  api.on('listRollouts', () => Promise.reject(new N3xError(ERROR_CODES.notFound, 'an older n3xd lacks the route')));
+  api.on('listRollouts', () => Promise.reject(new N3xError(ERROR_CODES.forbidden, 'no')));
   const interrupt = new AbortController();
   const run = startCli(['work', '-f', '--socket', api.socket], { interrupted: interrupt.signal });
   await until(() => api.watchers === 1);

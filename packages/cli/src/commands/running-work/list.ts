@@ -2,7 +2,7 @@
  * `work list`: lists the work that is under way in the cluster, such as builds, moves and backups. It is derived from
  * the lists of all kinds of objects.
  */
-import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context, StaleMark } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';
 import { formatAge } from '../../sdk/texts/age.ts';
@@ -57,7 +57,7 @@ export async function list(
         return answer.items;
       } catch (error) {
         const isForbidden = error instanceof N3xError && error.code === ERROR_CODES.forbidden;
-        if (kind === 'vm' || !(isForbidden || isUnknownRoute(error))) throw error;
+        if (kind === 'vm' || !isForbidden) throw error;
         unlistableKinds.add(kind);
         return [];
       }

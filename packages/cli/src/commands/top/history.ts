@@ -1,6 +1,6 @@
 /** `top --since`: shows the usage history of hosts, pools and VMs. */
 import type { HostUsageHistory, VmUsageHistory } from '@n3x/core/api/usage-history-routes';
-import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
+import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { HISTORY_DAYS } from '@n3x/core/model/usage-history';
 import type { Context } from '../../invocation/context.ts';
@@ -72,8 +72,6 @@ async function readAll<T>(names: readonly string[], problems: string[], read: (n
     read(name).then(
       (one) => [one],
       (error: unknown) => {
-        if (isUnknownRoute(error))
-          throw new N3xError(ERROR_CODES.version, 'this n3xd has no history: upgrade it, or ask another host');
         const tolerated = ['N3X_UNREACHABLE', 'N3X_TIMEOUT', 'N3X_NOT_FOUND'];
         if (names.length === 1 || !(error instanceof N3xError) || !tolerated.includes(error.code)) throw error;
         problems.push(`no history of ${name}: ${error.message}`);

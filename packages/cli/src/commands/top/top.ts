@@ -1,6 +1,5 @@
 /** `top`: the usage of hosts and VMs, once, live or in the past. */
 import type { Usage } from '@n3x/core/api/usage-routes';
-import { ERROR_CODES, isUnknownRoute, N3xError } from '@n3x/core/base/errors';
 import { type Context, REQUEST_TIMEOUT_MS } from '../../invocation/context.ts';
 import { sortedUsage, type UsageOrder, unansweredLines, usageTables } from '../../output/usage-text.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
@@ -58,10 +57,7 @@ export async function top(context: Context, names: readonly string[], options: T
     });
     return { ...usage, items: usage.items.filter(({ name }) => isWanted(name)) };
   };
-  const first = await measure(terminal.interrupted).catch((error: unknown) => {
-    if (!isUnknownRoute(error)) throw error;
-    throw new N3xError(ERROR_CODES.version, 'this n3xd is too old for top: upgrade it, or ask another host');
-  });
+  const first = await measure(terminal.interrupted);
   const isTerminal = terminal.stdout.isTTY === true && terminal.stdin.isTTY === true && !context.hidesProgress;
   if (isTerminal && options.once !== true && !context.structured) {
     return await showLive(context, { first, measure, intervalMs, order: options.sort });

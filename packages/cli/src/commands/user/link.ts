@@ -16,11 +16,8 @@ function parseOrigin(text: string): string {
 }
 
 /** Returns the URL of the cluster's web UI. Throws if no host serves it. */
-function webUiUrlOf({ pageUrl, endpoints }: ClusterContact): string {
+function webUiUrlOf({ pageUrl }: ClusterContact): string {
   if (pageUrl !== undefined) return pageUrl;
-  if (endpoints.length > 0) {
-    throw new N3xError('N3X_VERSION', 'some hosts are too old to serve the web UI: upgrade them, or use "n3xctl ui"');
-  }
   const message = 'no host serves the web UI: set api.listen in the configuration of a server, or use "n3xctl ui"';
   throw new N3xError('N3X_REFUSED', message);
 }

@@ -8,6 +8,7 @@ t.test('microVMs are adopted by name or all at once, and one is released', async
   api.on('getLocal', () => ({
     version: '0.1.0',
     initialised: true,
+    secretsDirectory: '/run/n3x/secrets',
     name: 'n1',
     hostId: 1,
     peerId: 'p',

@@ -2,7 +2,7 @@
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SetView } from '@n3x/core/api/set-routes';
-import { isUnknownRoute, N3xError } from '@n3x/core/base/errors';
+import { N3xError } from '@n3x/core/base/errors';
 import { mayAnswer } from '@n3x/core/model/vm/guest-agent';
 import type { Context, StaleMark } from '../../invocation/context.ts';
 import { vmDetails } from '../../output/vm-text.ts';
@@ -27,7 +27,7 @@ async function askGuest(context: Context, vm: VmView, deadline: Deadline): Promi
     return (await context.call('getVmGuest', { deadline, params: { name: vm.name } })).guest;
   } catch (error) {
     if (!(error instanceof N3xError)) throw error;
-    return isUnknownRoute(error) ? null : { problem: { code: 'NotAsked', message: error.message } };
+    return { problem: { code: 'NotAsked', message: error.message } };
   }
 }
 

@@ -11,7 +11,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { namesImages } from '../../sdk/requests/boot.ts';
 import { droppedItemNotes, namedHarms } from '../../sdk/requests/named-harms.ts';
 import { parseSetLimits, type SetFlags } from '../../sdk/requests/set-limits.ts';
-import { changedSpec, keptFailover, sendWithFailover } from '../../sdk/requests/vm-change.ts';
+import { changedSpec, keptFailover } from '../../sdk/requests/vm-change.ts';
 import { checkedSpec, type VmFlags } from '../../sdk/requests/vm-request.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { findEither, showSet, showVm } from '../../verbs/vm-or-set.ts';
@@ -58,8 +58,6 @@ async function showDryRun(
   const { changed, fields = [], notes = [] } = answer;
   const head = `${'vm' in answer ? 'vm' : 'set'} ${name}: ${changed ? 'would change' : 'unchanged'}\n`;
   const lines = [...fields.flatMap(fieldLines), ...notes].map((line) => `    ${printable(line)}\n`);
-  if (changed && answer.fields === undefined)
-    context.warn(['this n3xd is too old to tell what would change, and whether the guest restarts: upgrade it']);
   await context.show(answer, { names: [name], text: () => `${head}${lines.join('')}nothing was changed\n` });
 }
 
@@ -119,18 +117,15 @@ async function send(context: Context, specChange: Change, requestDeadline: Deadl
     await (await import('../../invocation/consent.ts')).agreeToHarms(context, dropped);
     deadline = new Deadline(leftMs);
   }
-  // An n3xd that is too old for a dry run of an update refuses the request, so nothing is changed by accident.
   const request = { deadline, params: { name }, dryRun: flags.dryRun, named: namedHarms(flags) };
-  const ask = async (spec: VmView['spec']) => {
-    if ('set' in found) {
-      const body = { template: spec, rebuild, ...limits, ifGeneration: found.set.generation };
-      return await context.call('updateSet', { ...request, body });
-    }
-    if (Object.keys(limits).length > 0) throw notASet(name);
-    const body = { spec, rebuild, ...(await whenOf(found.vm, specChange)), ifGeneration: found.vm.generation };
-    return await context.call('updateVm', { ...request, body });
-  };
-  return await sendWithFailover(asked, failoverToKeep, ask);
+  const spec = { ...asked, ...failoverToKeep };
+  if ('set' in found) {
+    const body = { template: spec, rebuild, ...limits, ifGeneration: found.set.generation };
+    return await context.call('updateSet', { ...request, body });
+  }
+  if (Object.keys(limits).length > 0) throw notASet(name);
+  const body = { spec, rebuild, ...(await whenOf(found.vm, specChange)), ifGeneration: found.vm.generation };
+  return await context.call('updateVm', { ...request, body });
 }
 
 function isDeferred({ pending }: VmView, { flags }: Change): boolean {

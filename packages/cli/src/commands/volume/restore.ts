@@ -1,7 +1,6 @@
 /** The verbs that restore volumes from a snapshot. */
 
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
-import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context } from '../../invocation/context.ts';
 import { clockText, replacedNotes } from '../../output/replica-text.ts';
 import { vmLine } from '../../output/vm-text.ts';
@@ -38,19 +37,6 @@ async function onlyVolume(context: Context, { name, vm, volumes }: SnapshotView)
   return items.find(({ uid, line }) => (line ?? uid) === only.line)?.uid ?? only.uid;
 }
 
-/**
- * Sends a restore with `restart`, which lets n3xd stop a running VM. An older n3xd rejects that field, so the request
- * is then repeated without it. That n3xd restores a stopped VM, and tells the user how to stop a running one.
- */
-async function sendWithRestart<T>(send: (restart: { restart?: true }) => Promise<T>): Promise<T> {
-  try {
-    return await send({ restart: true });
-  } catch (error) {
-    if (!(error instanceof N3xError) || error.code !== ERROR_CODES.invalid) throw error;
-    return await send({});
-  }
-}
-
 /** `volume snapshot restore [VOLUME] SNAPSHOT [--as NEW]`. */
 export async function restore(context: Context, args: readonly string[], flags: RestoreFlags): Promise<void> {
   context.refuseStale();
@@ -61,9 +47,7 @@ export async function restore(context: Context, args: readonly string[], flags: 
   const body = { snapshot: snapshot.id, ...(flags.as === undefined ? {} : { as: flags.as }) };
   const request = { deadline: deadlines.request, params: { ref } };
   // `stopping` is the running VM that must shut down first. The new volumes then exist only after that.
-  const { stopping, ...first } = await sendWithRestart((restart) =>
-    context.call('restoreVolume', { ...request, body: { ...body, ...restart } }),
-  );
+  const { stopping, ...first } = await context.call('restoreVolume', { ...request, body: { ...body, restart: true } });
   if (stopping !== undefined) context.warn([`${stopping.name} shuts down for the restore, and then starts again`]);
   const afterShutdown =
     stopping && waits ? await waitForNewVolumes(context, stopping, first.index, deadlines.whole) : undefined;
@@ -103,9 +87,7 @@ export async function restoreVm(context: Context, name: string, flags: RestoreVm
     ...(flags.snapshot === undefined ? {} : { snapshot: flags.snapshot }),
   };
   const request = { deadline: deadlines.request, params: { name } };
-  const accepted = await sendWithRestart((restart) =>
-    context.call('restoreVm', { ...request, body: { ...body, ...restart } }),
-  );
+  const accepted = await context.call('restoreVm', { ...request, body: { ...body, restart: true } });
   context.warn(accepted.notes ?? []);
   if (!waits)
     return await context.show(accepted, { names: [name], text: () => vmLine(accepted.vm, 'restore requested') });

@@ -65,8 +65,8 @@ export async function set(
 }
 
 /**
- * Fetches the hosts' usage, with the measured space in their pools. Returns nothing if that fails, as it does with an
- * older n3xd, because the list is useful without it.
+ * Fetches the hosts' usage, with the measured space in their pools. Returns nothing if that fails, because the list is
+ * useful without it.
  */
 async function measuredHosts(context: Context, host: string | undefined): Promise<HostUsage[]> {
   const query = { pools: true, waitMs: POOL_WAIT_MS, ...(host === undefined ? {} : { host }) };
@@ -100,15 +100,9 @@ async function poolsOfHosts(context: Context, name: string | undefined): Promise
   return { ...answer, items };
 }
 
-/**
- * Lists the pools without their space, for a user who may not see hosts. Rethrows `refusal` if n3xd is too old for
- * that.
- */
-async function poolsWithoutSpace(context: Context, name: string | undefined, refusal: N3xError): Promise<Pools> {
-  const answer = await context.call('listPools', { query: context.consistency }).catch((error: unknown) => {
-    // An older n3xd lacks the route.
-    throw error instanceof N3xError && error.code === 'N3X_NOT_FOUND' ? refusal : error;
-  });
+/** Lists the pools without their space, for a user who may not see hosts. */
+async function poolsWithoutSpace(context: Context, name: string | undefined): Promise<Pools> {
+  const answer = await context.call('listPools', { query: context.consistency });
   const items = answer.items.filter(({ host }) => (name ?? host) === host);
   if (name === undefined || items.length > 0) return { ...answer, items };
   throw new N3xError('N3X_NOT_FOUND', `host ${name} has no pools: \`n3xctl volume pool list\` shows all hosts`);
@@ -122,7 +116,7 @@ export async function pools(
 ): Promise<void> {
   const answer = await poolsOfHosts(context, host).catch((error: unknown) => {
     if (!(error instanceof N3xError) || error.code !== 'N3X_FORBIDDEN') throw error;
-    return poolsWithoutSpace(context, host, error);
+    return poolsWithoutSpace(context, host);
   });
   await showList(context, answer, {
     name: (pool) => `${pool.host}/${pool.name}`,

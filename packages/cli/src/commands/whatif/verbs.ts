@@ -12,7 +12,7 @@ import { parseDuration } from '../../sdk/requests/duration.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
 import { type RolloutFlags, rolloutRequest } from '../../sdk/requests/rollout-request.ts';
 import { parseSetLimits } from '../../sdk/requests/set-limits.ts';
-import { changedSpec, keptFailover, sendWithFailover } from '../../sdk/requests/vm-change.ts';
+import { changedSpec, keptFailover } from '../../sdk/requests/vm-change.ts';
 import { checkedSpec } from '../../sdk/requests/vm-request.ts';
 import { findEither } from '../../verbs/vm-or-set.ts';
 import { notASet, type VmUpdateOptions } from '../vm/update.ts';
@@ -167,9 +167,8 @@ export async function vm(context: Context, args: readonly string[], flags: Flags
   // change.
   const hasNoChanges = Object.entries(changes).every(([flag, value]) => flag === 'ssh' && value === true);
   const rebuild = changes.rebuild === true || hasNoChanges;
-  const answer = await sendWithFailover(asked, kept, (spec) =>
-    forecast(context, { type: 'updates', name, spec, rebuild, limits: setUpdateLimits }, limits),
-  );
+  const spec = { ...asked, ...kept };
+  const answer = await forecast(context, { type: 'updates', name, spec, rebuild, limits: setUpdateLimits }, limits);
   await show(context, `${name} updates`, answer, check);
 }
 

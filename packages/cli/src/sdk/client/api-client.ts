@@ -23,6 +23,7 @@ import { Deadline, pause } from './deadline.ts';
 import type { Connection, Dialer } from './dialer.ts';
 import { exchange, type HttpAnswer, type HttpRequest, type UpgradeAnswer, upgrade } from './http.ts';
 import { SocketDialer } from './socket-dialer.ts';
+import { withMismatchNamed } from './version-mismatch.ts';
 
 /** Timeout of a short attempt, in ms. Attempts are short only if there are other hosts to try. */
 const SHORT_ATTEMPT_MS = 2_500;
@@ -109,6 +110,7 @@ export interface ClientOptions {
 }
 
 type Message = Pick<HttpRequest, 'method' | 'path' | 'body'>;
+type LimitedRequest = HttpRequest & { readonly signal: AbortSignal };
 type RetryOptions = Pick<CallOptions<ClientOperation>, 'deadline' | 'repeats' | 'pinned' | 'signal'>;
 type StreamOpener<T> = (connection: Connection, signal: AbortSignal) => Promise<T>;
 type RetryableError = ConnectionError | N3xError;
@@ -214,15 +216,30 @@ export class ApiClient {
   }
 
   /** Sends one request and returns its successful answer. Rejects with the API's error otherwise. */
-  async #exchange(connection: Connection, request: HttpRequest): Promise<HttpAnswer> {
+  async #exchange(connection: Connection, request: LimitedRequest): Promise<HttpAnswer> {
     const answer = await exchange(connection, request);
     this.#reached = true;
     const trace = String(answer.headers[TRACE_ID_HEADER]);
     if (/^[\da-f]{32}$/.test(trace)) this.#options.onTrace?.(trace);
-    if (answer.status >= 300) throw await answerError(answer);
+    if (answer.status >= 300) throw await this.#refusalIn(answer, request);
     this.#lastSuccess = answer;
     this.#sawNewKey ||= connection.hasNewKey === true;
     return answer;
+  }
+
+  /** The error in an answer to `request`. It names both versions if their difference is the cause. */
+  async #refusalIn(answer: HttpAnswer, request: LimitedRequest): Promise<N3xError> {
+    const { signal } = request;
+    const read = async (path: string): Promise<unknown> => {
+      const connection = await this.#dialer.connect(signal, true);
+      const headers = this.#headers(LONG_ATTEMPT_MS);
+      const document = await exchange(connection, { method: 'GET', path, headers, signal });
+      if (document.status >= 300) throw await answerError(document);
+      return await answerDocument(document);
+    };
+    const refusal = await answerError(answer);
+    // If n3xd cannot tell its version now, the refusal is still its answer.
+    return await withMismatchNamed(request, refusal, read).catch(() => refusal);
   }
 
   /** The number of hosts that this error rules out. A TLS dialer that could not connect has already tried them all. */
@@ -378,11 +395,15 @@ export class ApiClient {
     const path = operationPath(operation, options.params, options.query);
     const headers = this.#headers(options.openMs ?? OPEN_MS);
     return this.#openOnAnyHost(options, async (connection, signal) => {
-      const answer = await upgrade(connection, protocol, { method, path, headers, signal });
+      const request = { method, path, headers, signal };
+      const answer = await upgrade(connection, protocol, request);
       if (answer.upgraded) return answer;
-      if (answer.answer.status >= 300) throw await answerError(answer.answer);
+      if (answer.answer.status >= 300) throw await this.#refusalIn(answer.answer, request);
       answer.answer.body.destroy();
-      throw new N3xError(ERROR_CODES.version, `n3xd does not know the protocol ${protocol}; is it older than n3xctl?`);
+      throw new N3xError(
+        ERROR_CODES.internal,
+        `${answer.answer.from} has not switched to ${protocol}: is that the address of n3xd?`,
+      );
     });
   }
 

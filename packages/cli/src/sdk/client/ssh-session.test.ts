@@ -28,7 +28,7 @@ t.test('a failure has one attempt and one line', async (t) => {
   for (const [script, stderr] of [
     ['echo "Permission denied (publickey)." >&2; exit 255', /: Permission denied \(publickey\)\.\nhint: try: ssh /],
     ['exit 127', /has no n3xctl/],
-    [`echo "n3xctl: unknown command 'api'" >&2; exit 2`, /too old/],
+    [`echo "n3xctl: N3X_PROJECT is no name" >&2; exit 2`, /settings .* are wrong/],
     [':', /the socket does not exist/],
   ] as const) {
     const directory = scratchDirectory(t);

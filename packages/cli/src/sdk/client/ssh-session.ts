@@ -150,7 +150,7 @@ export class SshSession {
     if (code === EXIT_NOT_FOUND) return this.#failure('the host has no n3xctl in the PATH of this user');
     const lines = this.#stderr.split(/[\r\n]+/).filter((line) => line !== '' && !line.startsWith('hint: '));
     if (code === EXIT_WRONG_USAGE) {
-      return this.#failure(`the host's n3xctl is too old for ssh://, or its settings are wrong: ${lines.at(-1)}`);
+      return this.#failure(`the settings of the host's n3xctl are wrong: ${lines.at(-1)}`);
     }
     const login = this.#url.split('/', 3).join('/');
     return this.#failure(lines.at(-1) ?? 'ssh ended without an answer', `try: ssh ${login} n3xctl version`);

@@ -1,13 +1,7 @@
 /** The flags of an image-based VM, and the defaults that follow from them. */
 import type { ImageView } from '@n3x/core/api/image-routes';
 import { storedMib } from '@n3x/core/model/image/image-names';
-import {
-  BOOT_DEVICES,
-  IMAGE_VM_TIMEOUTS,
-  isMachineVolume,
-  PASSWORD_HASH,
-  ROOT_VOLUME,
-} from '@n3x/core/model/vm/boot-limits';
+import { BOOT_DEVICES, isMachineVolume, PASSWORD_HASH, ROOT_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { UsageError } from '../errors/usage-error.ts';
 import { parseChoice } from './choices.ts';
 import type { Fields } from './flag-kinds.ts';
@@ -84,8 +78,7 @@ export function withBoot(fields: Fields, flags: DiskFlags): Fields {
   const defaultReadiness = image?.includes('/') ? {} : ({ readiness: { type: 'process' } } as const);
   return {
     ...fields,
-    // An older n3xd would fill in the short timeouts of microVMs.
-    spec: { ...IMAGE_VM_TIMEOUTS, ...windows?.spec, ...defaultReadiness, ...spec },
+    spec: { ...windows?.spec, ...defaultReadiness, ...spec },
     source: { ...source, volumes, boot: { cloudInit, ...windows?.boot, ...boot } },
     // The guest reboots without restarting its hypervisor process, so the process ends only when the guest powers off.
     restart: { policy: 'on-failure', ...restart },

@@ -1,6 +1,5 @@
 /** The flags of `vm update`, applied to an existing spec. */
 
-import { N3xError } from '@n3x/core/base/errors';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { parseAttribute } from '@n3x/core/model/vm/flake-attribute';
 import { kindChangeText } from '@n3x/core/model/vm/ways-around';
@@ -195,22 +194,4 @@ export async function keptFailover(before: Spec, spec: Spec): Promise<Pick<Spec,
   return before.failover !== undefined || spec.failover !== undefined || vmFailover(spec) === vmFailover(before)
     ? {}
     : { failover: failoverWord(before) };
-}
-
-/**
- * Sends the spec with the setting from {@link keptFailover}. If `off` is refused, retries with `stay`. That is its only
- * equivalent in a cluster whose log still uses a command format before version 7.
- */
-export async function sendWithFailover<T>(
-  requested: Spec,
-  kept: Pick<Spec, 'failover'>,
-  send: (spec: Spec) => Promise<T>,
-): Promise<T> {
-  try {
-    return await send({ ...requested, ...kept });
-  } catch (error) {
-    const mayBeOldCluster = error instanceof N3xError && (error.code === 'N3X_VERSION' || error.code === 'N3X_INVALID');
-    if (kept.failover !== 'off' || !mayBeOldCluster) throw error;
-    return await send({ ...requested, failover: 'stay' });
-  }
 }

@@ -70,7 +70,9 @@ async function write(task: Task, settings: Settings, isNew: boolean): Promise<Wr
   if (isNew && actual !== undefined) throw existsAlready('backup target', id);
   const { repository, secrets } = settings;
   if (actual === undefined) {
-    const body = { repository, secrets, ...filesOf(settings), values: valuesOf(settings) };
+    const values = valuesOf(settings);
+    const hasValues = Object.values(values).some((value) => value !== undefined);
+    const body = { repository, secrets, ...filesOf(settings), ...(hasValues && { values }) };
     showNotes(task, about, await callAccepting(cluster, about, 'addBackupTarget', { ...request(), body }));
     cluster.clearCache();
     return {};

@@ -149,7 +149,7 @@ export async function findExported<Kind extends Declaration['kind']>(
   { cluster, id }: Task,
   kind: Kind,
 ): Promise<Omit<Declared<Kind>, 'kind'> | undefined> {
-  // `more` has the kinds that clients of release 0.2.0 cannot apply.
+  // `more` has the kinds other than networks, projects, VMs and sets.
   const { items, more = [] } = await cluster.exported();
   const found = [...items, ...more]
     .filter(({ object }) => object.name === id)

@@ -33,7 +33,7 @@ export function selfReport(
 }
 
 /**
- * Reduces settings and facts to the oldest command format, for a request to join. The cluster may run an older n3xd,
+ * Reduces settings and facts to the oldest command format, for a request to join. The cluster may run the last release,
  * which refuses unknown fields. The host reports the rest once it is a member.
  */
 export function inOldestFormat(settings: HostSettings, facts: HostFacts): Pick<HostSelf, 'settings' | 'facts'> {

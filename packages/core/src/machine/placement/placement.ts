@@ -118,8 +118,7 @@ export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPre
     tx.event(aboutVm(other.name), 'Preempted', message, 'warning');
   }
   const names = others.map(({ name }) => name).join(', ');
-  // Keep this wording. Released builds match it to hide the names of other projects' VMs, and can receive it in a Raft
-  // snapshot.
+  // `access/hidden-names.ts` finds the names by these words.
   const message = `waits until ${names} ${others.length === 1 ? 'has' : 'have'} made room on ${host.name}`;
   tx.putVmStatus(vm, { ...vm.status, phase: 'pending', reason: 'WaitsForRoom', message });
   tx.event(aboutVm(vm.name), 'Preempting', message);

@@ -88,7 +88,7 @@ export function Leftovers({ name }: { name: string }): View {
       null,
       // `items` are the remains of deleted microVMs. `setAside` are files that n3x did not make, and kept when it
       // removed a VM or a volume. `left` are volumes of another cluster or host, or that the cluster has forgotten.
-      loaded(useRead('listOrphans', { params }, []), ({ items, left = [], setAside = [] }) => [
+      loaded(useRead('listOrphans', { params }, []), ({ items, left, setAside = [] }) => [
         table({
           label: 'Leftovers',
           id: (one) => one.kind + one.what,

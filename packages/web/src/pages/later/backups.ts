@@ -124,7 +124,7 @@ function timesCell({ settings, nextAtMs }: ScheduleView): View {
 
 /** Describes the copy, the checks and the tests that follow the backups of a schedule. */
 function maintenanceCell(schedule: ScheduleView): View {
-  return schedule.followUps?.map((one) =>
+  return schedule.followUps.map((one) =>
     box('dim', one.problem ? badge('bad', one.type) : one.type, ' ', maintenanceText(schedule, one, Date.now())),
   );
 }

@@ -74,7 +74,7 @@ const peerPort: Check = async (survey) => {
     const { host, port } = endpointOf(addresses[0] ?? '');
     const place = `${name === host ? '' : `${name} at `}${host} port ${port}`;
     if (result === 'open' && hello === undefined)
-      found.push(unknown(`${place} is open, but its n3xd is busy or too old for a probe`));
+      found.push(unknown(`${place} is open, but its n3xd is too busy for a probe`));
     if (result === 'open' || isDown === true) continue;
     const why = {
       refused: 'refuses connections: start its n3xd',
