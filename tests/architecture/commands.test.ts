@@ -10,10 +10,10 @@ const PROGRAM = commandTree();
 const QUOTED = /(?:[`"']n3xctl |\bctl\(')([a-z][^`"'#|;&$(),\n]*)/g;
 const IN_BLOCK = /^(?:\$ |sudo )?\s*n3xctl ([a-z][^"'#|;&$()\n]*)/gm;
 
-/** The changelog names spellings of earlier releases, and the rules of n3xctl those that work beside the preferred ones. */
-const OTHER_SPELLINGS = ['CHANGELOG.md', 'docs/reference/cli.md'];
+/** Refusals of the state machine are part of the replicated state, so they keep the words of their release. */
+const MAY_BE_OLD = /^packages\/core\/src\/machine\/|^CHANGELOG\.md$|^docs\/reference\/cli\.md$/;
 
-function problemOf(line: string, isAnySpelling: boolean): string | undefined {
+function problemOf(line: string, mayBeOld: boolean): string | undefined {
   const [words = ''] = line.split(/ -- /);
   let command = PROGRAM;
   for (const word of words.trim().split(/\s+/)) {
@@ -21,11 +21,11 @@ function problemOf(line: string, isAnySpelling: boolean): string | undefined {
     const isNoun = declarationOf(command) === undefined;
     if (next === undefined && isNoun && /^[a-z-]+$/.test(word) && word[0] !== '-') return `no command ${word}`;
     if (next === undefined) break;
-    if (next.name() !== word && !isAnySpelling) return `write ${next.name()} for ${word}`;
+    if (next.name() !== word && !mayBeOld) return `write ${next.name()} for ${word}`;
     command = next;
   }
   const verb = command.commands.find((one) => declarationOf(one)?.isDefault) ?? command;
-  if (declarationOf(verb) === undefined || verb.name() === 'help' || isAnySpelling) return undefined;
+  if (declarationOf(verb) === undefined || verb.name() === 'help' || mayBeOld) return undefined;
   const flags = [...verb.options, ...PROGRAM.options].filter(({ hidden }) => !hidden).map(({ long }) => long);
   const unknown = words.match(/(?<= )--[a-z\d-]+/g)?.find((flag) => flag !== '--help' && !flags.includes(flag));
   return unknown && `no preferred flag ${unknown}`;
@@ -39,7 +39,7 @@ t.test('commands in sources and documents exist, in their preferred spelling', a
     const text = read(path);
     const blocks = path.endsWith('.md') ? (text.match(/^```.*?^```/gms) ?? []).join('\n') : '';
     for (const [, line = ''] of [...text.matchAll(QUOTED), ...blocks.matchAll(IN_BLOCK)]) {
-      const problem = problemOf(line, OTHER_SPELLINGS.includes(path));
+      const problem = problemOf(line, MAY_BE_OLD.test(path));
       if (problem !== undefined) problems.push(`${path}: n3xctl ${line}: ${problem}`);
       count++;
     }

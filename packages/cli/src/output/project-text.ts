@@ -27,7 +27,7 @@ function usedCell(project: ProjectView, resource: QuotaResource, paint: Paint): 
   const maximum = project.quotas[resource]?.maximum;
   if (maximum === undefined) return used;
   const text = `${used}/${amount(resource, maximum)}`;
-  return (project.used[resource] ?? 0) >= maximum && maximum > 0 ? paint('busy', text) : text;
+  return project.used[resource] >= maximum && maximum > 0 ? paint('busy', text) : text;
 }
 
 /** Lists each guarantee, and how much of it the VMs that have a host use: `vcpu 3 of 4`. */

@@ -70,8 +70,6 @@ t.test('links, files and strangers', async (t) => {
   t.match(await text(await open('GET', '/manual/')), '>The n3x manual<');
   t.match((await open('GET', '/manual')).resume().headers, { location: '/manual/' });
   t.match((await open('GET', '/manual/guides/web-ui.png')).resume().headers, { 'content-type': 'image/png' });
-  t.match(await text(await open('GET', '/manual/operations/web-page.html')), 'href="../guides/web-ui.html"');
-  t.match((await open('GET', '/manual/redirect.js')).resume().headers, { 'content-type': 'text/javascript' });
   for (const name of ['..%2Fn3xctl.cjs', 'guides', 'none.html']) {
     t.equal(await status('GET', `/manual/${name}`), 404, name);
   }

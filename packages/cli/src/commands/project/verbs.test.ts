@@ -14,8 +14,8 @@ const SHOP: ProjectView = {
   createdAtMs: EPOCH_MS,
   quotas: { vcpu: { guaranteed: 4, maximum: 8 }, vms: { maximum: 2 } },
   strategy: 'least-available',
-  used: { vcpu: 6, memoryMib: 3072, diskMib: 0, vms: 2 },
-  standing: { vcpu: 3, memoryMib: 1024, diskMib: 0, vms: 1 },
+  used: { vcpu: 6, memoryMib: 3072, diskMib: 0, vms: 2, snapshotMib: 0 },
+  standing: { vcpu: 3, memoryMib: 1024, diskMib: 0, vms: 1, snapshotMib: 0 },
 };
 
 t.test('names are those of the model', async (t) => {
@@ -107,7 +107,7 @@ t.test('projects are shown in every form', async (t) => {
   const project = (...args: string[]) => runCli(['project', ...args, '--socket', api.socket]);
   t.match(
     (await project('list')).stdout,
-    /^NAME +VMS +VCPU +MEMORY +DISK +SNAPSHOTS +STRATEGY +AGE\nshop +2\/2 +6\/8 +3G +0 +- +least-available/,
+    /^NAME +VMS +VCPU +MEMORY +DISK +SNAPSHOTS +STRATEGY +AGE\nshop +2\/2 +6\/8 +3G +0 +0 +least-available/,
   );
   t.match((await project('list', '-o', 'wide')).stdout, /GUARANTEED\n.*vcpu 3 of 4\n$/);
   t.equal((await project('list', '-q')).stdout, 'shop\n');

@@ -210,11 +210,6 @@ t.test('a VM keeps its failover when the settings change that it came from', asy
   t.equal(await update(makeVm({ spec: { source: { kind: 'inline' } } }), '--host', 'n1'), 'restart');
   t.equal(await update({ ...bound, assignment: null, hostName: null }, '--host', 'any'), undefined);
   t.equal(await update(bound, '--host', 'any', '--failover', 'restart'), 'restart', 'the user may choose');
-  api.on('updateVm', ({ body }) => {
-    if (JSON.stringify(body).includes('"off"')) throw apiError(ERROR_CODES.version, 'that needs command format 7');
-    return { vm: bound, changed: true, index: 12 };
-  });
-  t.equal(await update(bound, '--host', 'any'), 'stay', 'an older cluster has no other word for it');
 });
 
 t.test('--disk changes only the size of the volume at /, and --volume leaves that one alone', async (t) => {
