@@ -184,7 +184,7 @@ await t.test('a live migration shows how far it is', { timeout }, async (t) => {
   const me = await open(t, 1280);
   await show(me.page, '/vms/db');
   await ctl('vm migrate db --live --bandwidth 1M');
-  await me.sees('.notice:has(.meter)', /It moves to n\d.*copies its memory.*M of \d+M/);
+  await me.sees('.notice:has(.meter)', /It is migrating to n\d.*copies its memory.*M of \d+M/);
   await me.sees('.strip', /moving db.*copies its memory/);
   await me.look('migration');
   await me.press('Cancel migration');

@@ -9,10 +9,10 @@ import { someNames } from '@n3x/core/model/placement/cpu-names';
 import { bootOf, type Vm } from '@n3x/core/model/vm/vm';
 
 /** Returns why the VM cannot migrate live to `host`. Undefined if it can. */
-function obstacleAt(vm: Vm, host: Host): string | undefined {
+function obstacleAt(state: ClusterState, vm: Vm, host: Host): string | undefined {
   const boot = bootOf(vm.spec.source);
   const problem = boot && qemuProblem(host.facts?.qemu, boot, vm.identity);
-  return problem === undefined ? liveObstacle(vm, host) : `${host.name} lacks ${problem.lacks}`;
+  return problem === undefined ? liveObstacle(state, vm, host) : `${host.name} lacks ${problem.lacks}`;
 }
 
 /**
@@ -20,10 +20,10 @@ function obstacleAt(vm: Vm, host: Host): string | undefined {
  * host, `notLiveTo` if only some. Returns no fields if the VM itself cannot migrate live.
  */
 export function liveTargets(state: ClusterState, vm: Vm): Pick<VmView, 'liveObstacle' | 'notLiveTo'> {
-  if (liveObstacle(vm) !== undefined) return {};
+  if (liveObstacle(state, vm) !== undefined) return {};
   const others = [...state.hosts()].filter(({ id }) => id !== vm.assignment?.hostId);
-  const unfitHosts = others.filter((host) => obstacleAt(vm, host) !== undefined);
-  const why = unfitHosts[0] && obstacleAt(vm, unfitHosts[0]);
+  const unfitHosts = others.filter((host) => obstacleAt(state, vm, host) !== undefined);
+  const why = unfitHosts[0] && obstacleAt(state, vm, unfitHosts[0]);
   if (why === undefined) return {};
   if (unfitHosts.length === others.length) return { liveObstacle: why };
   return { notLiveTo: `${someNames(unfitHosts.map(({ name }) => name))}, because ${why}` };

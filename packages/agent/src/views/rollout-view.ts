@@ -102,9 +102,10 @@ function rebootImpact(
     if (vm.power !== 'running' || vm.deleting || !sees(vm.name)) continue;
     // Only a rollout that drains hosts migrates VMs. Search for a new host as the drain would.
     const placement =
-      spec.drainSeconds > 0 && liveObstacle(vm) === undefined ? relocate(state, vm, 'drain') : undefined;
+      spec.drainSeconds > 0 && liveObstacle(state, vm) === undefined ? relocate(state, vm, 'drain') : undefined;
     if (placement !== undefined) effort.searches -= 1;
-    const isLive = placement !== undefined && 'host' in placement && liveObstacle(vm, placement.host) === undefined;
+    const isLive =
+      placement !== undefined && 'host' in placement && liveObstacle(state, vm, placement.host) === undefined;
     guests[isLive ? 'live' : 'restart'].push(vm.name);
   }
   return { live: guests.live.sort(), restart: guests.restart.sort() };

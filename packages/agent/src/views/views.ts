@@ -8,6 +8,7 @@ import type { ClusterStatus, HostView, LocalStatus, TokenView, VmView } from '@n
 import { type KeyView, keyViewSchema } from '@n3x/core/api/user-schemas';
 import { votersNote } from '@n3x/core/control/voters-note';
 import { standbyView } from '@n3x/core/forecast/standby';
+import { activitiesOf, ownWorkOf } from '@n3x/core/machine/activity/activities';
 import { hasPartialBackup } from '@n3x/core/machine/backup/gaps';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -54,12 +55,14 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
   } = vm;
   const pending = pendingView(state, vm);
   const standby = standbyView(state, vm);
+  const activities = activitiesOf(state, vm);
   const movingTo = state.host(moveTargetId(vm))?.name;
   const movingToField = movingTo === undefined ? {} : { movingTo };
   return {
     ...shown,
     ...(moving === undefined ? {} : { moving: withoutWeighing(moving) }),
     ...movingToField,
+    ...(activities.length > 0 && { activities }),
     ...(pending === undefined ? {} : { pending }),
     ...dataView(state, vm),
     ...(standby === undefined ? {} : { standby }),
@@ -68,7 +71,7 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
     phase: status.phase,
     failover: vmFailover(vm.spec),
     hostName: host?.name ?? null,
-    liveObstacle: liveObstacle(vm) ?? (host?.reachable === false ? 'its host is unreachable' : ''),
+    liveObstacle: liveObstacle(state, vm) ?? (host?.reachable === false ? 'its host is unreachable' : ''),
     ports: portsOf(vm),
   };
 }
@@ -91,6 +94,7 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
     sinceMs,
     power: vm.power,
     deleting: vm.deleting,
+    activity: ownWorkOf(state, vm),
     ...(move && { move: { sinceMs: move.sinceMs, text: liveText(move) ?? '' } }),
     hostName: host?.name ?? null,
     movingTo: state.host(moveTargetId(vm))?.name,

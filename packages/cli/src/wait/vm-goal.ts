@@ -6,7 +6,7 @@ import { CHANGING_KEYS } from '@n3x/core/model/vm/guest-keys';
 import { hasIgnoredStop, STOP_IGNORED } from '@n3x/core/model/vm/ignored-stop';
 import { reasonText } from '../output/vm-text.ts';
 import { printable } from '../sdk/texts/printable.ts';
-import { vmWork } from '../sdk/texts/work.ts';
+import { phaseWork } from '../sdk/texts/work.ts';
 
 /**
  * The state that a wait is for. `updated` means that the VM runs with the change, and `restored` that the restore of a
@@ -40,8 +40,8 @@ export function stateText(vm: VmView): string {
   const where = vm.hostName === null ? '' : ` on ${vm.hostName}`;
   const why = reasonText(vm.status);
   // Until its host has stopped the VM, the phase is still `running`, so show `stopping` or `deleting` instead.
-  const work = vmWork({ ...vm, reason: vm.status.reason });
-  const state = work === 'stopping' || (work === 'deleting' && vm.phase === 'running') ? work : vm.phase;
+  const work = vm.deleting && vm.phase === 'running' ? 'deleting' : phaseWork({ ...vm, reason: vm.status.reason });
+  const state = work ?? vm.phase;
   return `${state}${where}${why === '' || vm.phase === 'running' ? '' : `: ${why}`}`;
 }
 

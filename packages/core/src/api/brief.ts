@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { revisionStateSchema } from '../model/vm/revision.ts';
 import { vmStatusSchema } from '../model/vm/vm.ts';
-import { listSchema, vmViewSchema } from './schemas.ts';
+import { activitySchema, listSchema, vmViewSchema } from './schemas.ts';
 
 /** A VM in a list or watch with `view=brief`. */
 export const vmBriefSchema = vmViewSchema
@@ -30,6 +30,8 @@ export const vmBriefSchema = vmViewSchema
         isPartial: z.literal(true).optional(),
       })
       .optional(),
+    /** The first of its activities that has a word in `n3xctl work list`. */
+    activity: activitySchema.optional(),
     /** When its migration began, and the progress of a live migration, for display. */
     move: z.object({ sinceMs: z.number(), text: z.string() }).optional(),
     /** The state of its latest build. */

@@ -67,6 +67,24 @@ const viewSchema = z.enum(['full', 'brief']).optional();
 /** Query of the VM list. Without `project` it returns the VMs of all projects. */
 export const vmListQuerySchema = listQuerySchema.extend({ project: projectNameSchema.optional(), view: viewSchema });
 
+/** Something that a VM is busy with. */
+export const activitySchema = z.object({
+  /** A stable word for programs, such as `rename`. Later releases may have more. */
+  kind: z.string(),
+  /** What happens, as text to follow the name of the VM. */
+  message: z.string(),
+  /** The end of `message` that is particular to this VM, such as the target of a move. */
+  detail: z.string().optional(),
+  /** How it proceeds, such as the progress of a live migration. */
+  progress: z.string().optional(),
+  /** What a user can do to see it end. */
+  wayOut: z.string(),
+  /** Its word in `n3xctl work list`. Absent if it is no work, or that of a job, a snapshot or a volume. */
+  work: z.string().optional(),
+  /** Its start in ms since 1970, if the cluster records that. */
+  sinceMs: z.number().optional(),
+});
+
 /** A VM as clients see it: the stored object and derived fields. Earlier builds are in its history. */
 export const vmViewSchema = vmSchema
   .omit({ revisions: true, decision: true, standbyHosts: true, claims: true, awaitsClaims: true })
@@ -88,6 +106,11 @@ export const vmViewSchema = vmSchema
     project: z.string(),
     /** Name of the host it is assigned to. */
     hostName: z.string().nullable(),
+    /**
+     * What it is busy with; absent if nothing. A watch reports the changes of its jobs and snapshots as those of these
+     * objects.
+     */
+    activities: z.array(activitySchema).optional(),
     /** Name of the host that it is moving to; absent when it is not moving. */
     movingTo: z.string().optional(),
     /**

@@ -21,7 +21,7 @@ const ALLOWED: ReadonlySet<string> = new Set(
   firmware firmwares os machine machineType diskBus bus nic order oldest newest deprecated diskCache io.*
   purpose consistency snapshot line backend mirror engine snapshots by keep hosts devices gpus inMemory shortages.*
   bridges blockedNetworks.* dhcp outside leased claimed processor models flags cpu part whyCold liveObstacle runState
-  allModels kernelFlags hyperV bootState.without notLiveTo
+  allModels kernelFlags hyperV bootState.without notLiveTo activities.*
   labels.* ownLabels.* requireLabels.* pools.path shape.profile shape.failure
   data_dir token_file others announce trunk cluster storage socket socket_group sockets.path group listen names
   certificate_file key_file headers_file ca_file textfile state_dir gcroots_dir binary directory level format`.split(

@@ -219,7 +219,7 @@ function planVm(plan: HostPlan, vm: Vm, epoch: number): void {
     return;
   }
   const mayWaitForLive = drain.mode === 'drain' && Math.abs(wallMs - drain.startedAtMs) < LIVE_WAIT_MS;
-  if ((mayWaitForLive && transientObstacle(vm) !== undefined) || isReturning(state, vm)) {
+  if ((mayWaitForLive && transientObstacle(state, vm) !== undefined) || isReturning(state, vm)) {
     plan.awaitsVm = true;
     return;
   }

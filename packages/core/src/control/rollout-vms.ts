@@ -156,7 +156,7 @@ export function planNextReturn(
   const sent = new Set(one.vms?.flatMap((entry) => (entry.sent === true ? entry.name : [])));
   const formerVms = listed.filter(({ name, assignment }) => !sent.has(name) && assignment?.hostId !== host.id);
   // A live migration needs no restart, so the VM returns even if this host is no better.
-  const isLive = (vm: Vm): boolean => liveObstacle(vm, host) === undefined;
+  const isLive = (vm: Vm): boolean => liveObstacle(state, vm, host) === undefined;
   const better = formerVms.filter((vm) => isLive(vm) || (mayMove(state, vm) && isBetterOn(state, vm, host)));
   let waitsForSet = false;
   for (const vm of [...better, ...(isProven ? [] : testCandidates(state, all, one, formerVms))]) {

@@ -87,7 +87,7 @@ function* fatesWithoutQuorum(state: ClusterState, dead: Host | undefined): Steps
 
 /** Adds a note to a fate without a message, if the VM could migrate live but not to its new host, and so restarts. */
 function withColdNote(state: ClusterState, before: Vm, fate: VmFate): VmFate {
-  return { ...fate, message: fate.message || offlineNote(before, state.hostByName(fate.to)) };
+  return { ...fate, message: fate.message || offlineNote(state, before, state.hostByName(fate.to)) };
 }
 
 /** Simulates the event in the sandbox, and collects the fates of the host's VMs and of the VMs that they preempt. */

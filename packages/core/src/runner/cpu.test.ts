@@ -36,7 +36,7 @@ function scene(own: Processor, second = own, third = own) {
   return {
     lab,
     value: (vm = lab.db, here = own) => cpuValue(bootStateOn(lab.state, vm, own), vm.spec, here),
-    obstacle: () => liveObstacle(lab.db, lab.state.host(2)),
+    obstacle: () => liveObstacle(lab.state, lab.db, lab.state.host(2)),
     choose: (cpu: string): string => {
       const result = lab.apply({ type: 'vmUpdate', name: 'db', spec: { ...lab.db.spec, cpu }, rebuild: false });
       return result.ok ? '' : result.error.message;
@@ -102,7 +102,10 @@ t.test('the plans know that a vsock device needs one on the new host', async (t)
   lab.status({ bootState: { processor: processor.id, vsock: true } });
   t.equal(obstacle(), undefined);
   const host = lab.state.host(2);
-  t.match(host && liveObstacle(lab.db, { ...host, facts: sampleFacts({ processor, vsock: false }) }), 'vhost-vsock');
+  t.match(
+    host && liveObstacle(lab.state, lab.db, { ...host, facts: sampleFacts({ processor, vsock: false }) }),
+    'vhost-vsock',
+  );
 });
 
 t.test('a chosen CPU restarts the guest, and limits its hosts', async (t) => {

@@ -31,7 +31,6 @@ export interface NoCompany {
 
 /** Why another VM cannot move along; undefined when it can. */
 function whyCannotMoveAlong(state: ClusterState, vm: Vm, cause: MoveCause): string | undefined {
-  if (vm.deleting) return 'is being deleted';
   if (vm.moving !== undefined) return 'is already moving elsewhere';
   return whyStays(state, vm, cause)?.message;
 }

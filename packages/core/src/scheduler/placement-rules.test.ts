@@ -264,7 +264,7 @@ t.test('apply refuses a displacement that the cluster has outrun', (t) => {
   t.match(
     cluster.apply({ ...command, baseIndex: cluster.state.vm('king')?.modifiedIndex ?? 0, victims: victims({}) }),
     {
-      error: { message: /is already leaving/ },
+      error: { message: /it is preempted for king/ },
     },
   );
   t.end();

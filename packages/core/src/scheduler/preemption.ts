@@ -3,6 +3,7 @@
  * youngest.
  */
 
+import { isBusy } from '../machine/activity/busy.ts';
 import { PREEMPT_MAX } from '../machine/placement/commands.ts';
 import { isLasting, misfits } from '../machine/placement/fit.ts';
 import { protectingGuarantee } from '../machine/project/quota.ts';
@@ -10,7 +11,7 @@ import { type Loads, withoutVms } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { type Host, hostZone } from '../model/host/host.ts';
 import { type Vm, vmPriority } from '../model/vm/vm.ts';
-import { awaitsTakeOver, isDisposable } from '../model/volume/vm-data.ts';
+import { isDisposable } from '../model/volume/vm-data.ts';
 import { whyHeld } from './held.ts';
 
 /** VMs on one host to preempt. */
@@ -101,9 +102,8 @@ export function planPreemption(
     if (misfits(vm, host, loads).some(isLasting)) continue;
     const movable: Vm[] = [];
     for (const other of state.vmsOnHost(host.id)) {
-      if (awaitsTakeOver(other) || whyHeld(state, other) !== undefined) continue;
-      const isDeparting = other.deleting || other.moving !== undefined || alreadyChosen.has(other.name);
-      if (!isDeparting && vmPriority(other) < priority && isDisposable(other) && mayPreempt([other]))
+      if (vmPriority(other) >= priority || !isDisposable(other) || alreadyChosen.has(other.name)) continue;
+      if (!isBusy(state, other, 'preemption') && whyHeld(state, other) === undefined && mayPreempt([other]))
         movable.push(other);
     }
     if (movable.length === 0) continue;

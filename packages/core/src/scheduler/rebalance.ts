@@ -116,7 +116,7 @@ function usedShare(state: ClusterState, host: Host): number {
 
 /** Whether a VM may be moved only because it would score higher elsewhere. */
 export function mayMove(state: ClusterState, vm: Vm): boolean {
-  if (vm.deleting || vm.moving !== undefined || vm.power === 'stopped' || vm.assignment === null) return false;
+  if (vm.moving !== undefined || vm.power === 'stopped' || vm.assignment === null) return false;
   const { placement } = vm.spec;
   if (placement.host !== undefined || !isDisposable(vm) || whyStays(state, vm, 'rebalance') !== undefined) return false;
   // A VM that was just placed is still being built or started.

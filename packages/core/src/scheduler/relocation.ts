@@ -92,7 +92,7 @@ export function relocate(state: ClusterState, vm: Vm, cause: MoveCause, loads?: 
   const scoredVm = cause === 'evacuate' ? withoutPreferences(vm) : vm;
   const scoringStrategy = cause === 'evacuate' ? 'most-available' : strategy;
   // Hosts that allow a live migration are preferred, because no higher score is worth a restart.
-  const live = cause === 'evacuate' ? [] : fitting.filter((host) => liveObstacle(vm, host) === undefined);
+  const live = cause === 'evacuate' ? [] : fitting.filter((host) => liveObstacle(state, vm, host) === undefined);
   const host = bestOf(
     scoredVm,
     scoringStrategy,

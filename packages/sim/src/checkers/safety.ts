@@ -8,6 +8,7 @@ import type { NodeId } from '@n3x/core/raft/types';
 import type { PeerMessage } from '@n3x/core/wire/peer-message';
 import type { ObservedHost, WorldObserver } from '../world/observer.ts';
 import { AccessChecker } from './access.ts';
+import { ActivityChecker } from './activities.ts';
 import { AddressChecker } from './addresses.ts';
 import { AgentChecker } from './agents.ts';
 import { CollectionChecker } from './collections.ts';
@@ -55,6 +56,7 @@ export class SafetyCheckers implements WorldObserver {
   readonly #divergence = new DivergenceChecker();
   readonly #refusals = new RefusalChecker();
   readonly #upkeep = new UpkeepChecker();
+  readonly #activities = new ActivityChecker();
   readonly #moved = new MovedVmChecker();
   readonly #protected = new ProtectedVmChecker();
   readonly #logs = new LogMatchingChecker();
@@ -100,6 +102,7 @@ export class SafetyCheckers implements WorldObserver {
         if (this.#reference !== undefined) this.#upkeep.applied(changes, this.#reference.state, isRolloutControl);
         if (this.#reference !== undefined) this.#moved.applied(changes, this.#reference.state);
         if (this.#reference !== undefined) this.#protected.applied(this.#reference.state, proposal);
+        if (this.#reference !== undefined) this.#activities.applied(changes, this.#reference.state);
         this.sources.applied(changes);
         this.#onApplied(changes, proposal);
       });

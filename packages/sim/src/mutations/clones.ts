@@ -1,4 +1,5 @@
 /** Planted bugs in clones and renames. */
+import { goingOn } from './activities.ts';
 import { bug, type Mutation } from './mutation.ts';
 
 const WHERE = { budget: 30, workload: 'clones', profile: 'calm', hosts: 3, durationMs: 30_000 } as const;
@@ -8,10 +9,12 @@ export const CLONE_MUTATIONS: readonly Mutation[] = [
     find: 'const former = pass.misnamed.get(vm.uid);',
     replace: "const former = pass.misnamed.get('');",
   }),
-  bug('rename-snapshot-early', 'a snapshot is taken while the guest still runs under its old name', WHERE, {
-    find: 'runs && isRenaming(vm)',
-    replace: 'false',
-  }),
+  bug(
+    'rename-snapshot-early',
+    'a snapshot is taken while the guest still runs under its old name',
+    WHERE,
+    goingOn('snapshot', 'rename'),
+  ),
   bug('rename-confirmed-early', 'a host confirms a rename while it still stops the guest', WHERE, {
     find: "return { ...status, phase: 'stopping',",
     replace: "return { ...status, observedGeneration: vm.generation, phase: 'stopping',",

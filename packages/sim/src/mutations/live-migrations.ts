@@ -1,5 +1,6 @@
 /** Planted bugs of live migrations. */
 
+import { goingOn } from './activities.ts';
 import { bug, type Mutation } from './mutation.ts';
 
 const LIVE = { workload: 'live', profile: 'calm', hosts: 3, durationMs: 60_000, budget: 80 } as const;
@@ -31,10 +32,12 @@ export const LIVE_MUTATIONS: readonly Mutation[] = [
     find: "return { report: { type: 'vmHandedOver',",
     replace: "return { ...resumeStep(turn, vm, move.index), report: { type: 'vmHandedOver',",
   }),
-  bug('snapshot-during-stream', "a snapshot's undo lets a guest go on during its move", LIVE, {
-    find: 'isLeaving(vm) || streamOf(vm) !== undefined || ',
-    replace: 'isLeaving(vm) || ',
-  }),
+  bug(
+    'snapshot-during-stream',
+    "a snapshot's undo lets a guest go on during its move",
+    LIVE,
+    goingOn('snapshot', 'stream'),
+  ),
   bug('source-restarts-guest', 'a source starts a VM again that may be handed over', LIVE, {
     find: 'if (stream !== undefined) return sourceStep(',
     replace: 'if (stream !== undefined && found?.process) return sourceStep(',

@@ -1,4 +1,5 @@
 /** Planted bugs with guests whose volumes differ from a restored state. */
+import { goingOn } from './activities.ts';
 import { bug, type Mutation } from './mutation.ts';
 
 const RESTORED = { budget: 40, workload: 'lost-changes', profile: 'calm', hosts: 1, durationMs: 45_000 } as const;
@@ -28,7 +29,8 @@ export const LOST_CHANGE_MUTATIONS: readonly Mutation[] = [
     'a VM gets a snapshot of volumes that its guest does not use',
     RESTORED,
     { find: '} else if (wrongDisk !== undefined) {', replace: "} else if (wrongDisk === '') {" },
-    { find: 'if (vm?.foundVolumes !== undefined) return volumesDifferProblem(vm);', replace: '' },
+    goingOn('snapshot', 'difference'),
+    goingOn('stoppedSnapshot', 'difference'),
   ),
   bug(
     'start-on-open-image',

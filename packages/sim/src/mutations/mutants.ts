@@ -1,6 +1,7 @@
 /** All planted bugs. */
 
 import { ACCESS_MUTATIONS } from './access.ts';
+import { ACTIVITY_MUTATIONS } from './activities.ts';
 import { ADOPTION_MUTATIONS } from './adoption.ts';
 import { ATTACHING_MUTATIONS } from './attaching.ts';
 import { BACKUP_MUTATIONS } from './backups.ts';
@@ -95,6 +96,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ATTACHING_MUTATIONS,
   ...LOST_CHANGE_MUTATIONS,
   ...ADOPTION_MUTATIONS,
+  ...ACTIVITY_MUTATIONS,
   ...OTHERS_MUTATIONS,
   ...ROLLOUT_MUTATIONS,
   ...UPKEEP_MUTATIONS,

@@ -1,4 +1,5 @@
 /** Planted bugs of volumes that move to another pool. */
+import { goingOn } from './activities.ts';
 import { bug, type Mutation } from './mutation.ts';
 
 const MOVES = { workload: 'pool-moves', profile: 'calm', hosts: 3, durationMs: 30_000 } as const;
@@ -46,10 +47,8 @@ export const POOL_MOVE_MUTATIONS: readonly Mutation[] = [
     'snapshot-during-pool-move',
     'a snapshot is requested of an image that its volume is leaving',
     { budget: 30, ...MOVES },
-    {
-      find: 'const moving = changingPool(state, vm ?? { volumes: [...volumes] });',
-      replace: 'const moving = undefined;',
-    },
+    goingOn('snapshot', 'poolMove'),
+    goingOn('stoppedSnapshot', 'poolMove'),
   ),
   bug(
     'old-pool-keeps-image',

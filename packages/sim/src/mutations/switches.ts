@@ -1,5 +1,6 @@
 /** Planted bugs of updates without a reboot. */
 
+import { goingOn } from './activities.ts';
 import { bug, type Mutation } from './mutation.ts';
 
 const SWITCHES = { workload: 'switches', profile: 'calm', hosts: 3, durationMs: 60_000, budget: 20 } as const;
@@ -46,9 +47,6 @@ export const SWITCH_MUTATIONS: readonly Mutation[] = [
     'migrates-during-switch',
     'a guest migrates live before it has cancelled its timer',
     { ...SWITCHES, budget: 100 },
-    {
-      find: 'if (vm.status.switching === true) return',
-      replace: 'if (vm.status.switching === null) return',
-    },
+    goingOn('liveMigration', 'switch'),
   ),
 ];

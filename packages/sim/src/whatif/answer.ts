@@ -91,7 +91,7 @@ function isPlanned(question: Question): boolean {
  */
 function noteOf({ state }: OriginalCluster, question: Question, fates: readonly RunFate[]): string {
   const moves = isPlanned(question) ? fates.filter(({ outcome }) => outcome === 'moves') : [];
-  return moves.map(({ name, to }) => offlineNote(state.vm(name), state.hostByName(to))).find(Boolean) ?? '';
+  return moves.map(({ name, to }) => offlineNote(state, state.vm(name), state.hostByName(to))).find(Boolean) ?? '';
 }
 
 /**

@@ -55,7 +55,7 @@ function simplified(object: RecordObject): RecordObject {
 }
 
 /** The microVM as its host last reported it. */
-function microVmOf(vm: Vm, host: SimulatedHost): MicroVm {
+function microVmOf(state: ClusterState, vm: Vm, host: SimulatedHost): MicroVm {
   const { status, generation } = vm;
   const runs = status.phase === 'running' || status.phase === 'unhealthy';
   const runner = status.currentRunner ?? `/nix/store/${vm.uid}`;
@@ -70,7 +70,7 @@ function microVmOf(vm: Vm, host: SimulatedHost): MicroVm {
     fenced: isFenced(vm.spec),
     ready: runs,
     process: runs ? { pid: status.pid ?? 1, startedAtMs: host.clock.nowMs } : undefined,
-    bootState: liveObstacle(vm) === undefined ? status.bootState : undefined,
+    bootState: liveObstacle(state, vm) === undefined ? status.bootState : undefined,
   };
 }
 
@@ -175,7 +175,7 @@ export class OriginalCluster {
       if (images !== undefined) giveImages(state, host, images);
       giveRunners(state, host, driver);
       for (const vm of state.vmsOnHost(member.id)) {
-        host.driver.vms.set(vm.name, microVmOf(vm, host));
+        host.driver.vms.set(vm.name, microVmOf(state, vm, host));
         if (host.driver.runs(vm.name)) observer.vm?.(host, vm.uid, true);
       }
     }

@@ -2,10 +2,12 @@
  * Turns the disk images and shared folders that a guest's own NixOS configuration declares into volumes (adoption), and
  * back (release). Each such image or folder is called a place, and the volumes are called declared volumes.
  */
+
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { isBusy } from '@n3x/core/machine/activity/busy';
 import { adoptionRefusalText, placesToAdopt } from '@n3x/core/machine/volume/transfer';
 import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm/vm';
@@ -41,7 +43,7 @@ export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteRes
   const vm = knownVm(state, name);
   const host = state.host(vm.assignment?.hostId);
   // There is nothing to measure. Propose without places, so that the state machine gives the answer.
-  if (host?.reachable !== true || vm.dataPlaces === undefined || vm.volumeTransfer !== undefined)
+  if (host?.reachable !== true || vm.dataPlaces === undefined || isBusy(state, vm, 'transfer'))
     return await proposeAdoption(call, []);
   const places = placesToAdopt(vm, call.body.paths);
   if (typeof places === 'string') throw new N3xError('N3X_REFUSED', adoptionRefusalText(name, places));

@@ -119,7 +119,7 @@ function groupMoveCommand(
 /** Throws `N3X_REFUSED` if a VM would migrate live, and could lose writes. */
 function refuseOlderSource(state: ClusterState, vm: Vm, targetId: number | undefined): void {
   const target = state.host(targetId);
-  if (target === undefined || vm.moving !== undefined || liveObstacle(vm, target) !== undefined) return;
+  if (target === undefined || vm.moving !== undefined || liveObstacle(state, vm, target) !== undefined) return;
   const problem = olderSourceProblem(state, vm, target);
   if (problem !== undefined)
     throw refused(vm, `cannot migrate live, because ${problem}: upgrade that host first, or use --cold`);

@@ -10,6 +10,7 @@ import { runCli, startCli, until } from '../../testing/run-cli.ts';
 
 const listed = <Item>(items: Item[], index = 9) => ({ items, index, stale: false });
 
+const activity = (kind: string, work?: string) => ({ kind, work, message: 'is busy', wayOut: 'wait' });
 const snapshot = (id: string, state: string, ofHost: string) =>
   snapshotViewSchema.parse({
     kind: 'snapshot',
@@ -88,8 +89,14 @@ t.test('every kind of work is listed, and nothing else', async (t) => {
     listed([
       makeVm({ name: 'a', phase: 'building' }),
       makeVm({ name: 'b', power: 'stopped' }),
-      makeVm({ name: 'c', movingTo: 'n2' }),
-      makeVm({ name: 'd', deleting: true }),
+      makeVm({
+        name: 'c',
+        activities: [activity('backup'), { ...activity('stream', 'moving'), detail: 'to n2', progress: 'live' }],
+      }),
+      makeVm({ name: 'd', activities: [activity('deletion', 'deleting')] }),
+      makeVm({ name: 'e', activities: [activity('update', 'updating')] }),
+      makeVm({ name: 'f', activities: [activity('update', 'updating')], phase: 'starting' }),
+      makeVm({ name: 'g', activities: [activity('adoption')] }),
     ]),
   );
   api.on('listVolumes', () =>
@@ -116,8 +123,10 @@ t.test('every kind of work is listed, and nothing else', async (t) => {
       'vmset/pool | updating | - | pool-1 starts',
       'vm/a | building | n1',
       'vm/b | stopping | n1',
-      'vm/c | moving | n1 | to n2',
+      'vm/c | moving | n1 | to n2, live',
       'vm/d | deleting | n1',
+      'vm/e | updating | n1',
+      'vm/f | starting | n1',
       'volume/v1 | moving | n1 | to n2, 25%',
       'volume/v2 | restoring | n1',
       'volume/v3 | growing | n1 | the pool is full',

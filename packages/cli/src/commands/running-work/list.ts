@@ -6,7 +6,6 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Context, StaleMark } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';
 import { formatAge } from '../../sdk/texts/age.ts';
-import { moveText } from '../../sdk/texts/move-text.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { type ObjectsByKind, type Work, workOf } from '../../sdk/texts/work.ts';
 import { followList } from '../../verbs/follow-list.ts';
@@ -80,12 +79,8 @@ export async function list(
       : await listKind('install', () =>
           client.call('getDiscovery', request).then((all) => ({ ...all, items: all.installs })),
         );
-    // `workOf` takes a VM with the fields of its status at the top level, and with any move described as text.
-    const vm = vms.map((one) => ({
-      ...one.status,
-      ...one,
-      move: one.moving && 'step' in one.moving ? { sinceMs: one.moving.sinceMs, text: moveText(one) ?? '' } : undefined,
-    }));
+    // `workOf` takes a VM in its brief form.
+    const vm = vms.map((one) => ({ ...one.status, ...one, activity: one.activities?.find(({ work }) => work) }));
     return {
       items: workOf({ follow, rollout, host, vmset, vm, volume, snapshot, backup, image, install }),
       index: Math.min(...marks.map(({ index }) => index)),

@@ -92,8 +92,20 @@ t.test('a migration and a restore do not advise what would be refused, or would 
   data.vm('web', []);
   await ctl('vm update web --memory 2G --at-next-start');
   await ctl('vm migrate web --to n2 --no-wait');
+  t.match(
+    (await ctl('vm show web')).stdout,
+    /^Busy: +it is about to move to n2: wait for that, or run `n3xctl vm migrate web --cancel`$/m,
+  );
+  t.match((await ctl('work list')).stdout, /vm\/web +moving +n1 .* to n2, offline/);
   for (const verb of ['revert', 'restart'])
-    t.match(await ctl(`vm ${verb} web`), { code: 4, stderr: /^n3xctl: VM web is changing hosts[^`]*$/ }, verb);
+    t.match(
+      await ctl(`vm ${verb} web`),
+      {
+        code: 4,
+        stderr: /^n3xctl: VM web is about to move to n2: wait for that, or run `n3xctl vm migrate web --cancel`[^`]*$/,
+      },
+      verb,
+    );
   data.snapshot('db', 'before');
   await ctl('vm update db --memory 2G --at-next-start');
   t.match((await ctl('snapshot restore db before --yes --no-wait')).stderr, /`n3xctl vm restart db` applies it/);

@@ -23,7 +23,7 @@ export interface ObjectsByKind {
   rollout: RolloutView;
   host: HostView;
   vmset: SetView;
-  vm: Omit<VmBrief, 'vcpu' | 'memoryMib' | 'labels'>;
+  vm: Pick<VmBrief, 'name' | 'hostName' | 'power' | 'phase' | 'reason' | 'message' | 'sinceMs' | 'activity'>;
   volume: VolumeView;
   snapshot: SnapshotView;
   backup: JobView;
@@ -48,24 +48,13 @@ export interface Work {
 type ObjectWork = (Pick<Work, 'name' | 'work'> & Partial<Work>) | undefined;
 
 /**
- * Returns the operation that a VM is busy with, if any. The phase alone is not enough: a VM stays `running` until its
- * host has seen the request to stop.
+ * Returns the build, start or stop of a VM, if one is under way. The phase alone is not enough: a VM stays `running`
+ * until its host has seen the request to stop.
  */
-export function vmWork({
-  deleting,
-  movingTo,
-  phase,
-  power,
-  reason,
-  revision,
-}: Pick<VmBrief, 'deleting' | 'movingTo' | 'phase' | 'power' | 'reason' | 'revision'>): string | undefined {
-  if (deleting) return 'deleting';
+export function phaseWork({ phase, power, reason }: Pick<VmBrief, 'phase' | 'power' | 'reason'>): string | undefined {
   if (reason === STOP_IGNORED) return undefined;
-  if (movingTo !== undefined) return 'moving';
   if (phase === 'building' || phase === 'starting' || phase === 'stopping') return phase;
-  if (phase !== 'running' && phase !== 'unhealthy') return undefined;
-  if (power === 'stopped') return 'stopping';
-  return revision?.state === 'pending' ? 'updating' : undefined;
+  return (phase === 'running' || phase === 'unhealthy') && power === 'stopped' ? 'stopping' : undefined;
 }
 
 /** What a host is busy with. */
@@ -132,19 +121,19 @@ function setWorkOf({ name, state, waitsFor: detail }: SetView): ObjectWork {
 }
 
 function vmWorkOf(vm: ObjectsByKind['vm']): ObjectWork {
-  const { name, hostName: host, movingTo, phase, message, sinceMs } = vm;
-  const work = vmWork(vm);
+  const { name, hostName: host, activity, phase, reason, message, sinceMs } = vm;
+  // All work but a deletion stands still once the guest has ignored its stop.
+  if (reason === STOP_IGNORED && activity?.kind !== 'deletion') return undefined;
+  // While an update has no running guest, its phase says more.
+  const isInPhase = activity?.kind === 'update' && phase !== 'running' && phase !== 'unhealthy';
+  if (activity?.work !== undefined && !isInPhase) {
+    const detail = [activity.detail, activity.progress].filter(Boolean).join(', ');
+    return { name, work: activity.work, host, detail, sinceMs: activity.sinceMs ?? null };
+  }
+  const work = phaseWork(vm);
   if (work === undefined) return undefined;
   // `message` and `sinceMs` describe the phase, so they apply only if the work is that phase.
-  if (work === phase) return { name, work, host, detail: message, sinceMs };
-  if (work !== 'moving') return { name, work, host };
-  return {
-    name,
-    work,
-    host,
-    detail: `to ${movingTo}${vm.move?.text ? `, ${vm.move.text}` : ''}`,
-    sinceMs: vm.move?.sinceMs ?? null,
-  };
+  return work === phase ? { name, work, host, detail: message, sinceMs } : { name, work, host };
 }
 
 function volumeWorkOf({ uid: name, state, host, move, restoring, growing, sizeMib }: VolumeView): ObjectWork {

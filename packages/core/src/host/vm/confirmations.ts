@@ -2,9 +2,10 @@
  * Produces the confirmations that the log awaits from a host, apart from a VM's status: a fence change (the fencing
  * watchdog begins or ceases to cover the VM), or a stop for a restore.
  */
+
 import type { LeaseState } from '../../lease/host-lease.ts';
+import { isBusy } from '../../machine/activity/busy.ts';
 import type { Command } from '../../machine/command.ts';
-import { isMovingOrDeleting } from '../../machine/pending/fence.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { awaitsFence } from '../../machine/vm/split-update.ts';
 import { notStoppedRefusal } from '../../machine/volume/quiet.ts';
@@ -25,10 +26,10 @@ interface Turn {
  * lease. If the lease is still valid after the watchdog has listed the guest, the watchdog is certain to freeze the
  * guest when the lease runs out.
  */
-function hasChangedFence({ lease }: Turn, vm: Vm, found: ObservedVm | undefined, index: number): boolean {
+function hasChangedFence({ state, lease }: Turn, vm: Vm, found: ObservedVm | undefined, index: number): boolean {
   const isAppliedByWatchdog = found?.process === undefined || (found.fenceIndex === index && found.frozen !== true);
   const hasLease = lease.nowMs < lease.untilMs && lease.isShutDown !== true;
-  return isAppliedByWatchdog && (hasLease || !awaitsFence(vm)) && !isMovingOrDeleting(vm);
+  return isAppliedByWatchdog && (hasLease || !awaitsFence(vm)) && !isBusy(state, vm, 'update');
 }
 
 /**

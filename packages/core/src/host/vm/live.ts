@@ -8,9 +8,9 @@
  */
 
 import { NONE } from '../../base/none.ts';
+import { isBusy } from '../../machine/activity/busy.ts';
 import type { MoveCommand } from '../../machine/move/commands.ts';
 import { isOlderBuild } from '../../machine/move/older-source.ts';
-import { streamWaits } from '../../machine/move/stream.ts';
 import { commonBase } from '../../machine/snapshot/find.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -150,7 +150,7 @@ export function receiverBlocker(
   { state, hostId, networks, lease }: Turn,
   vm: Vm,
 ): Omit<StartBlocker, 'reason'> | undefined {
-  if (streamWaits(state, vm)) return { phase: 'building', message: 'waits for a snapshot' };
+  if (isBusy(state, vm, 'stream')) return { phase: 'building', message: 'waits for a snapshot' };
   if (isFenced(vm.spec) && lease.nowMs >= lease.untilMs) {
     return { phase: lease.isBroken === true ? 'failed' : 'building', message: lease.problem ?? 'waits for a lease' };
   }

@@ -72,7 +72,7 @@ for (const [state, reason] of [
     t.same(host.settle(), []);
     t.has(host.vm().status, { phase: 'unhealthy', reason, runState: state });
     const spec = { ...host.vm().spec, source: { kind: 'flake', ref: 'path:/guest', attribute: 'web' } } as const;
-    t.match(liveObstacle({ ...host.vm(), spec }), /its guest is paused/);
+    t.match(liveObstacle(host.cluster.state, { ...host.vm(), spec }), /its guest is paused/);
     t.same(standing(host, undefined).settle(), []);
   });
 }

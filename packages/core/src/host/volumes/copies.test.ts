@@ -421,7 +421,7 @@ t.test('a stopped VM does not leave its data behind', (t) => {
   t.match(lab.vm.moving, { step: 'leave', targetId: 2 });
   t.match(lab.apply({ type: 'volumeRecreate', name: 'db' }), {
     ok: false,
-    error: { message: 'VM db is changing hosts: its volumes can be recreated once it has' },
+    error: { message: 'VM db is moving to n2: wait for that' },
   });
   t.end();
 });

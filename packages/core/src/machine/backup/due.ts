@@ -6,13 +6,11 @@
 import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
 import { isPaused } from '../../model/cluster/cluster.ts';
-import { isArriving } from '../../model/move/live.ts';
-import { isLeaving, streamOf } from '../../model/move/move.ts';
-import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { isHostBound } from '../../model/volume/vm-data.ts';
+import { isBusy } from '../activity/busy.ts';
 import type { ClusterState } from '../state/state.ts';
-import { changingPool } from '../volume/volume-of.ts';
 import { activeJobs } from './queue.ts';
 import { scheduleProgressOf } from './record.ts';
 
@@ -87,13 +85,10 @@ function isBeingSaved(state: ClusterState, { uid }: Vm, target: string): boolean
  */
 export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slotMs: number, nowMs: number): boolean {
   if (isPaused(state.cluster)) return false;
-  // Skip a VM that is being renamed or moved. Its snapshot would be refused, and that would count as a failed backup.
-  if (isRenaming(vm) || streamOf(vm) !== undefined || isArriving(vm) || isLeaving(vm)) return false;
-  if (changingPool(state, vm) !== undefined) return false;
   if (slotMs < latest(nowMs, [schedule.createdAtMs, vm.createdAtMs]) || !selects(schedule, vm)) return false;
   if (isUnderTest(state, vm)) return false;
   const last = scheduleProgressOf(vm, schedule.name);
-  const isIdle = (): boolean => !isBeingSaved(state, vm, schedule.settings.target);
+  const isIdle = (): boolean => !isBusy(state, vm, 'dueBackup') && !isBeingSaved(state, vm, schedule.settings.target);
   // A later scheduled time needs a new backup. The same time needs one only as the retry of a failed attempt.
   if (slotMs !== last.slotMs) return slotMs > latest(nowMs, [last.slotMs]) && isIdle();
   const hasFailed = (last.goodAtMs ?? 0) < last.triedAtMs;

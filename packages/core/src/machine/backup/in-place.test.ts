@@ -59,7 +59,7 @@ t.test('a VM runs until its data is there, and gets it only once its host has co
   lab.run({ type: 'vmProtect', name: 'db', isOn: true });
   const before = lab.db;
   t.equal(lab.ask(), 'ok');
-  t.match(lab.ask(), /job j\d+ is restoring it/);
+  t.match(lab.ask(), /it is being restored in place by job j\d+/);
   lab.exchange();
   t.strictSame(lab.db, before);
   lab.fill();

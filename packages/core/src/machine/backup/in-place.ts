@@ -10,7 +10,6 @@ import type { Host } from '../../model/host/host.ts';
 import { canTakeOver, copyMib, poolEngine } from '../../model/mirror/mirror.ts';
 import { withRoom } from '../../model/placement/reservation.ts';
 import { bootOf, type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { isExcludedFromBackups } from '../../model/volume/protection.ts';
 import {
   DEFAULT_POOL,
@@ -21,11 +20,11 @@ import {
   type VmVolume,
   volumeUid,
 } from '../../model/volume/volume.ts';
+import { blockerOf, busyProblem } from '../activity/busy.ts';
 import { withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import { detachNewerRounds } from '../snapshot/failover.ts';
-import { cloningRefusal } from '../snapshot/find.ts';
 import { newestReplica } from '../snapshot/replicas.ts';
 import { oldLineAt, type Replacement, restoreSpaceProblem, storeReplaced, withRestored } from '../snapshot/restore.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -36,10 +35,9 @@ import { setPower, unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import type { RestoredVolume } from '../volume/thin.ts';
 import { applyVolumeDelete } from '../volume/volume.ts';
-import { changingPool } from '../volume/volume-of.ts';
 import { detachOrDelete, toVmVolume } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
-import { activeJobs, addJob, queueRefusal } from './queue.ts';
+import { addJob, queueRefusal } from './queue.ts';
 import { unknownTarget } from './unknown.ts';
 
 /** A volume of a backup. */
@@ -139,14 +137,8 @@ export function inPlaceProblem(
   host: Host,
 ): string | undefined {
   const saved = [...backupVolumes, ...emptiedVolumes(state, vm, backupVolumes)];
-  if (vm.deleting) return 'it is being deleted: wait until it is gone, and leave out --in-place';
-  if (vm.foundVolumes !== undefined) return volumesDifferProblem(vm);
-  if (vm.volumeTransfer !== undefined) return 'its data is being transferred: wait for that';
-  const moving = changingPool(state, vm);
-  if (moving !== undefined)
-    return `${moving.name} moves to another pool: wait for that, or run \`n3xctl volume move ${moving.uid} --cancel\``;
-  const other = activeJobs(state).find(({ creates, replaces }) => (creates ?? replaces)?.uid === vm.uid);
-  if (other !== undefined) return `job ${other.name} is restoring it: wait for that, or cancel it`;
+  const busy = busyProblem(state, vm, 'restore');
+  if (busy !== undefined) return vm.deleting ? `${busy}, and leave out --in-place` : busy;
   const currentHost = state.host(vm.assignment?.hostId);
   if (currentHost?.reachable === false)
     return `it may still run on ${currentHost.name}: bring that host back, or run \`n3xctl host delete ${currentHost.name}\` if it is gone`;
@@ -243,7 +235,8 @@ export interface Exchange {
 function nextStep(state: ClusterState, vm: Vm, volumes: readonly StoredVolume[]): Exchange['next'] {
   if (volumes.some(({ origin }) => origin !== undefined)) return 'fill';
   if (vm.power === 'running') return 'stop';
-  return (notStoppedRefusal(state, vm, '') ?? cloningRefusal(state, vm)) === undefined ? 'exchange' : 'stopping';
+  const obstacle = notStoppedRefusal(state, vm, '') ?? blockerOf(state, vm, 'detachment');
+  return obstacle === undefined ? 'exchange' : 'stopping';
 }
 
 /**

@@ -2,14 +2,13 @@
  * Finds the backup jobs that need a new snapshot. The snapshot of a running guest may vanish when the guest's process
  * ends, and any snapshot may be stranded on a lost host.
  */
+
 import { backoffDelay } from '../../base/backoff.ts';
 import type { BackupJob } from '../../model/backup/backup-job.ts';
-import { isArriving } from '../../model/move/live.ts';
-import { isLeaving, streamOf } from '../../model/move/move.ts';
 import { canRead, isPending } from '../../model/snapshot/snapshot.ts';
-import { isRenaming, type Vm } from '../../model/vm/vm.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { isBusy } from '../activity/busy.ts';
 import type { ClusterState } from '../state/state.ts';
-import { changingPool } from '../volume/volume-of.ts';
 import { dataHostId } from './due.ts';
 import { isBackoffOver, RETRY_BACKOFF } from './retries.ts';
 
@@ -41,9 +40,7 @@ export function dueRenewal(state: ClusterState, job: BackupJob, nowMs: number): 
   // that still has the VM may come back.
   const isReachable = state.host(job.hostId)?.reachable === true;
   if (isReachable ? job.state === 'running' : dataHostId(vm) === job.hostId) return undefined;
-  if (isRenaming(vm) || isLeaving(vm) || isArriving(vm) || (streamOf(vm) ?? vm.volumeTransfer) !== undefined)
-    return undefined;
-  if (changingPool(state, vm) !== undefined) return undefined;
+  if (isBusy(state, vm, 'backupRenewal')) return undefined;
   const snapshot = state.table('snapshot').get(job.snapshot);
   const delayMs = backoffDelay(job.retries?.snapshots ?? 0, RETRY_BACKOFF);
   // After a failed snapshot, wait for the back-off.

@@ -7,10 +7,10 @@ import { snapshotId } from '../../model/snapshot/snapshot.ts';
 import { guestAttributeField } from '../../model/vm/flake-attribute.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { unsavedText } from '../../model/volume/data-place-text.ts';
-import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { isExcludedFromBackups } from '../../model/volume/protection.ts';
 import { declarationsOf, unsavedPlaces } from '../../model/volume/vm-data.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
+import { busyProblem } from '../activity/busy.ts';
 import { inForce } from '../in-force.ts';
 import { requestSnapshot } from '../snapshot/request.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -23,16 +23,11 @@ import { activeJobs, addJob, queueRefusal } from './queue.ts';
 import { noteFailure, putScheduled, scheduleProgressOf } from './record.ts';
 import { unknownTarget } from './unknown.ts';
 
-/** Why a VM cannot be saved now, or undefined if it can. */
-function unsavableReason(vm: Vm): string | undefined {
-  if (vm.deleting) return 'is being deleted';
-  if (vm.foundVolumes !== undefined) return `cannot be saved, because ${volumesDifferProblem(vm)}`;
-  if (hasOnlyUnsavedData(vm)) return unsavedText(vm);
-  if (vm.volumeTransfer !== undefined) return 'has data that is being transferred: wait for that';
-  if (dataHostId(vm) === undefined || vmVolumes(vm).some(({ created }) => !created)) {
-    return 'has no data yet: start it once';
-  }
-  return vmVolumes(vm).some(({ origin }) => origin !== undefined) ? 'is being restored: wait for that' : undefined;
+/** Why a VM has nothing that a backup could save, or undefined if it has. */
+function noDataProblem(vm: Vm): string | undefined {
+  if (hasOnlyUnsavedData(vm)) return `VM ${vm.name} ${unsavedText(vm)}`;
+  const hasData = dataHostId(vm) !== undefined && vmVolumes(vm).every(({ created }) => created);
+  return hasData ? undefined : `VM ${vm.name} has no data yet: start it once`;
 }
 
 /** Splits a VM's volumes into those that a backup contains, and descriptions of those that it excludes. */
@@ -64,8 +59,8 @@ export function capture(
 ): Captured | Verdict {
   const { name, uid, stateVersion, identity } = vm;
   const spec = withPresentPools(vm);
-  const reason = unsavableReason(vm);
-  if (reason !== undefined) return no(ERROR_CODES.refused, `VM ${name} ${reason}`, { name });
+  const problem = busyProblem(tx.state, vm, 'backup', `VM ${name}`) ?? noDataProblem(vm);
+  if (problem !== undefined) return no(ERROR_CODES.refused, problem, { name });
   const runningJob = activeJobs(tx.state).find((job) => job.saved?.uid === uid && job.target === asked.target);
   if (runningJob !== undefined && runningJob.index !== asked.index) {
     const message = `the last ${runningJob.type} of VM ${name} has not ended: wait for it, or run \`n3xctl backup cancel ${runningJob.name}\``;

@@ -150,7 +150,7 @@ t.test('no protection is promised that cannot be kept', async (t) => {
   lab.run({ type: 'backupDelete', on: 1, of: BACKUP });
   t.match(said(lab.apply(PROTECT)), `job ${activeJobs(lab.state)[0]?.name} deletes one of its backups`);
   lab.run({ type: 'backupRestore', name: 'copy', uid: 'c', spec: sampleSpec(DISK), on: 2, labels: [], after: 'stay' });
-  t.match(said(lab.apply({ ...PROTECT, name: 'copy' })), /is creating it/);
+  t.match(said(lab.apply({ ...PROTECT, name: 'copy' })), /is being created from a backup or a file by job/);
   lab.run({ type: 'vmDelete', name: 'db' });
   t.match(said(lab.apply(PROTECT)), /it is being deleted/);
 });

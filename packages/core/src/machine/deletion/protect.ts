@@ -1,7 +1,9 @@
 /** Turns a VM's protection against deletion on or off. `guard.ts` enforces the protection. */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
+import { busyProblem } from '../activity/busy.ts';
 import { activeJobs } from '../backup/queue.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -13,15 +15,14 @@ import { isUnwanted } from './guard.ts';
 /** Why the VM cannot be protected, or undefined if it can. A deletion that is under way cannot be stopped. */
 function whyUnprotectable(state: ClusterState, vm: Vm): string | undefined {
   const { name, memberOf } = vm;
-  if (vm.deleting || isUnwanted(state, vm)) return 'it is being deleted';
+  const busy = busyProblem(state, vm, 'protection');
+  if (busy !== undefined) return busy;
+  if (isUnwanted(state, vm)) return 'it is being deleted';
   if (vm.spec.disposable === true) {
     return `it is disposable. First run \`n3xctl vm update ${memberOf?.set ?? name} --no-disposable\``;
   }
-  const job = activeJobs(state).find(
-    (one) => one.creates?.uid === vm.uid || (one.type === 'delete' && one.vm === name),
-  );
-  if (job === undefined) return undefined;
-  return `job ${job.name} ${job.type === 'delete' ? 'deletes one of its backups' : 'is creating it'}. Wait until that ends`;
+  const job = activeJobs(state).find((one) => one.type === 'delete' && one.vm === name);
+  return job && `job ${job.name} deletes one of its backups. Wait until that ends`;
 }
 
 /** Applies `vmProtect`. The generation stays the same, because no host has to act on it. */

@@ -83,7 +83,7 @@ t.test('a VM stays until its snapshot is taken, and its image does not need it a
   const lab = new Shop();
   lab.ask();
   const remove = () => said(lab.apply({ type: 'vmDelete', name: 'db' }));
-  t.match(remove(), /^image base is being made from VM db: .*`n3xctl image delete base`/);
+  t.match(remove(), /^VM db is being cloned to the image base: .*`n3xctl image delete base`/);
   const id = lab.take();
   t.match(said(lab.apply({ type: 'snapshotDelete', id })), /image base is being made from it/);
   t.equal(remove(), 'ok');

@@ -2,11 +2,13 @@
  * Applies a user's request to give the DRBD volumes of a VM another peer, the host with their second images. This only
  * records the request. The volumes' host carries it out.
  */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import { FORMER_PEERS_MAX } from '../../model/mirror/mirror.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { busyProblem } from '../activity/busy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
@@ -18,8 +20,9 @@ import { rankPeers, uncordonedHosts } from './pair.ts';
 
 /** Why the peer of a volume cannot be replaced now, or undefined if it can. */
 function problemOf(state: ClusterState, { volume, vm, mirror, place }: Mirrored): string | undefined {
-  if (vm?.deleting === true || ('deleting' in volume && volume.deleting === true)) return 'it is being deleted';
-  if (vm?.moving !== undefined) return `VM ${vm.name} is moving: try again when it has arrived`;
+  const busy = vm && busyProblem(state, vm, 'peerChange', `VM ${vm.name}`);
+  if (busy !== undefined) return busy;
+  if ('deleting' in volume && volume.deleting === true) return 'it is being deleted';
   if (awaitsContent(volume)) return `volume ${volume.name} does not have its data yet: try again when it has`;
   if (state.host(place.hostId)?.reachable !== true)
     return `its host ${place.host} is unreachable: bring that back first`;

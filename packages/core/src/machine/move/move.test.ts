@@ -187,7 +187,7 @@ t.test('why a VM does not move', (t) => {
   t.match(lab.move('stays', 3, 'rebalance'), refusal(/^VM stays stays on n1: it must stay on its host/));
   t.match(lab.move('stays', 3), { ok: true }, 'a user may still say so');
   lab.apply({ type: 'vmDelete', name: 'web' });
-  t.match(lab.move('web', 3), refusal(/^VM web is being deleted, so it cannot move$/));
+  t.match(lab.move('web', 3), refusal(/^VM web stays on n1: it is being deleted/));
   lab.create('homeless');
   t.match(lab.move('homeless', 2), refusal(/^VM homeless has changed since .*: it has no host now/, 'N3X_CONFLICT'));
   lab.put('far', 3);
@@ -231,7 +231,7 @@ t.test('a plan: what has moved on is left out', (t) => {
   lab.apply({ type: 'vmDelete', name: 'b' });
   lab.move('c', 2);
   const result = lab.apply({ type: 'clusterRebalance', moves });
-  t.match(result, { ok: true, values: { moved: 1, left: 1, reason: /^VM b is being deleted/ } });
+  t.match(result, { ok: true, values: { moved: 1, left: 1, reason: /^VM b stays on n1: it is being deleted/ } });
   t.match(lab.vm('a').moving, { cause: 'rebalance', step: 'prepare' });
   const stale = moves.map((move) => ({ ...move, epoch: 1 }));
   t.match(

@@ -63,7 +63,7 @@ type MoveRequest = Omit<MoveCommand<'vmMove'>, 'type'>;
 
 /** The answer to a request for a VM that is moving already. A repeated request succeeds without a change. */
 function alreadyMoving(state: ClusterState, vm: Vm, command: MoveRequest): Verdict | undefined {
-  if (vm.moving === undefined) return undefined;
+  if (vm.moving === undefined || vm.deleting) return undefined;
   const { name, targetId } = command;
   const { live } = moveOf(vm) ?? {};
   // `way` is the mode that the user asks for, live or offline. `only` marks a move that must not fall back to offline.
@@ -151,7 +151,6 @@ export function beginMove(tx: Transaction, command: MoveRequest, together?: Grou
     const message = `VM ${name} has changed since its move was planned: it ${where}. Plan again`;
     return no(ERROR_CODES.conflict, message, { name, epoch: assignment?.epoch ?? 0 });
   }
-  if (vm.deleting) return refused(vm, 'is being deleted, so it cannot move');
   const target = targetId === undefined ? undefined : state.host(targetId);
   const answer =
     alreadyMoving(state, vm, command) ??
@@ -159,7 +158,7 @@ export function beginMove(tx: Transaction, command: MoveRequest, together?: Grou
     (target === undefined ? noTargetRefusal(vm, targetId) : targetRefusal(state, vm, target, cause, together));
   if (answer !== undefined) return answer;
   // `only` is set here if the move must be live, but cannot be. `whyCold` says why it would be offline.
-  const { only, ...mode } = moveMode(vm, [source, target], command);
+  const { only, ...mode } = moveMode(state, vm, [source, target], command);
   if (only === true) return refused(vm, `cannot migrate live, because ${mode.whyCold}`);
   if (together !== undefined && together !== 'judged') return done();
   return recordMove(tx, vm, source, command, mode);

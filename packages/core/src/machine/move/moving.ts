@@ -6,14 +6,14 @@ import { NONE } from '../../base/none.ts';
 import { type Host, hostZone } from '../../model/host/host.ts';
 import { isLeaving, type Move, type MoveCause, moveOf, moveTargetId, withoutMove } from '../../model/move/move.ts';
 import { foreignRunnerText } from '../../model/vm/foreign-runner-text.ts';
-import { type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
+import { type Vm, withoutProcess } from '../../model/vm/vm.ts';
 import { hostBoundText } from '../../model/volume/data-place-text.ts';
-import { awaitsTakeOver, isDisposable } from '../../model/volume/vm-data.ts';
+import { isDisposable } from '../../model/volume/vm-data.ts';
+import { blockerOf } from '../activity/busy.ts';
 import { replicaPlan } from '../snapshot/replicas.ts';
 import { type Loads, withoutVm } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { changingPool } from '../volume/volume-of.ts';
 import { unsettleVolumes } from '../volume/volumes.ts';
 import { liveObstacle } from './obstacles.ts';
 import { dataHostIds, isParked } from './parked.ts';
@@ -29,30 +29,20 @@ export function whyMustStay(
 ): { readonly reason: string; readonly message: string } | undefined {
   if (vm.status.foreignRunner !== undefined && cause !== 'evacuate')
     return { reason: 'ForeignRunner', message: foreignRunnerText(vm.name) };
-  if (awaitsTakeOver(vm))
-    return { reason: 'Stays', message: `is not fully adopted yet: repeat \`n3xctl vm adopt ${vm.name}\`` };
-  if (vm.foundVolumes !== undefined) {
+  const blocker = blockerOf(state, vm, 'migration');
+  if (blocker !== undefined)
     return {
-      reason: 'HasData',
-      message: `has used volumes that differ from the recorded ones: see \`n3xctl vm show ${vm.name}\``,
+      reason: blocker.kind === 'adoption' ? 'Stays' : 'HasData',
+      message: `${blocker.message}: ${blocker.wayOut}`,
     };
-  }
-  if (vm.volumeTransfer !== undefined) {
-    return { reason: 'HasData', message: 'has data that is being transferred, and can move when that is done' };
-  }
-  if (changingPool(state, vm) !== undefined)
-    return { reason: 'HasData', message: 'has a volume that moves to another pool, and can move when that is done' };
   const bound = vm.dataPlaces && hostBoundText(vm);
   if (bound !== undefined) return { reason: 'HasData', message: bound };
-  if (vmVolumes(vm).some(({ origin }) => origin !== undefined)) {
-    return { reason: 'HasData', message: 'has a volume that is being restored, and can move when that is done' };
-  }
   if (isParked(state, vm) && dataHostIds(vm).length > 1) {
     const message =
       'has its volumes on several hosts: detach those of one host, and move them with `n3xctl volume move`';
     return { reason: 'HasData', message };
   }
-  if (cause === 'rebalance' && !isDisposable(vm) && liveObstacle(vm) !== undefined) {
+  if (cause === 'rebalance' && !isDisposable(vm) && liveObstacle(state, vm) !== undefined) {
     const message = 'has volumes, and rebalancing copies no data: move it with n3xctl vm migrate';
     return { reason: 'HasData', message };
   }

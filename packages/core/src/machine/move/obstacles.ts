@@ -14,9 +14,11 @@ import { SPEC_OBSTACLES, type SpecObstacle } from '../../model/vm/fields/field.t
 import { VM_FIELDS } from '../../model/vm/fields/table.ts';
 import { FROZEN } from '../../model/vm/frozen.ts';
 import { FIRST_HARDWARE, hardwareOf, NEWEST_HARDWARE } from '../../model/vm/hardware-revision.ts';
-import { isRenaming, type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
+import { type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
 import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import { dataPlaceText } from '../../model/volume/data-place-text.ts';
+import { busyProblem } from '../activity/busy.ts';
+import type { ClusterState } from '../state/state.ts';
 
 const BLOCKING_FIELDS = VM_FIELDS.filter(({ mayBlockLiveMigration }) => mayBlockLiveMigration);
 
@@ -56,12 +58,13 @@ function diskObstacle(vm: Vm): string | undefined {
 }
 
 /** Returns a transient obstacle, which usually ends within seconds. */
-export function transientObstacle(vm: Vm): string | undefined {
+export function transientObstacle(state: ClusterState, vm: Vm): string | undefined {
   const { bootState, reason } = vm.status;
   // `bootState` is set only while the VM has a process that can migrate live.
   if (bootState === undefined) return undefined;
-  if (vm.status.switching === true) return 'it is switching to another build: wait for that';
-  const volume = vmVolumes(vm).find(({ created, growing }) => !created || growing === true);
+  const busy = busyProblem(state, vm, 'liveMigration');
+  if (busy !== undefined) return busy;
+  const volume = vmVolumes(vm).find(({ created }) => !created);
   if (volume !== undefined) return `its volume ${volume.name} is being changed: wait for that`;
   return reason === CHANGING_CDROM || reason === CDROM_FAILED
     ? 'its CD-ROM is being changed: wait for that'
@@ -70,15 +73,15 @@ export function transientObstacle(vm: Vm): string | undefined {
 
 /** Why the VM's current process cannot migrate live, or undefined if it can. */
 function processObstacle(vm: Vm): string | undefined {
-  const { name, spec, status, revision } = vm;
-  if (vm.power !== 'running' || vm.deleting || status.pid === undefined) return 'it does not run';
+  const { name, spec, status } = vm;
+  if (vm.power !== 'running' || status.pid === undefined) return 'it does not run';
   if (status.reason === FROZEN) return 'it is frozen';
   if (status.runState !== undefined) return `its guest is paused (${status.runState})`;
   if (status.phase !== 'running' && status.phase !== 'unhealthy') return `it is ${status.phase}: wait until it runs`;
-  if (status.observedRestarts !== vm.restarts || revision?.state === 'pending' || isRenaming(vm)) {
-    return 'it is being updated or restarted: wait for that';
-  }
+  if (status.observedRestarts !== vm.restarts) return 'it is being restarted: wait for that';
   if (status.bootState === undefined) {
+    // The build that it is about to get may be able to migrate live.
+    if (vm.revision?.state === 'pending') return 'it is being updated: wait for that';
     if (spec.source.kind === 'flake')
       return "its flake needs QEMU, n3x's nixosModules.guest-live, and no user networking, share or device";
     const rebuild = `\`n3xctl vm update ${name} --rebuild\``;
@@ -155,18 +158,18 @@ export function mirrorObstacle(vm: Vm, host: Host): string | undefined {
  * Returns a note for a plan if a VM could migrate live, but not to `target`, so that it must restart. Otherwise returns
  * an empty string.
  */
-export function offlineNote(vm: Vm | undefined, target: Host | undefined): string {
-  const why = vm === undefined || liveObstacle(vm) !== undefined ? undefined : liveObstacle(vm, target);
+export function offlineNote(state: ClusterState, vm: Vm | undefined, target: Host | undefined): string {
+  const why = vm === undefined || liveObstacle(state, vm) !== undefined ? undefined : liveObstacle(state, vm, target);
   return why === undefined ? '' : `migrates offline, because ${why}`;
 }
 
 /** Why the VM cannot migrate live now: to `target`, or else to any host. Undefined when it can. */
-export function liveObstacle(vm: Vm, target?: Host): string | undefined {
+export function liveObstacle(state: ClusterState, vm: Vm, target?: Host): string | undefined {
   const { bootState } = vm.status;
   return (
     specObstacle(vm.spec) ??
     diskObstacle(vm) ??
-    transientObstacle(vm) ??
+    transientObstacle(state, vm) ??
     processObstacle(vm) ??
     (bootState && target && (mirrorObstacle(vm, target) ?? targetObstacle(vm, bootState, target)))
   );

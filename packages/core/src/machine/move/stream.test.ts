@@ -60,7 +60,7 @@ t.test('a lost target leaves its reason, and a drain still migrates live', async
   lab.apply({ type: 'vmMoveCancel', name, uid, index, reason: 'n2 is not reachable' });
   t.match(lab.db.moveFailure?.message, 'n2 is not reachable');
   const source = lab.state.host(1);
-  t.same(source && moveMode(lab.db, [source, lab.state.host(3)], { cause: 'drain' }), { live: {} });
+  t.same(source && moveMode(lab.state, lab.db, [source, lab.state.host(3)], { cause: 'drain' }), { live: {} });
 });
 
 t.test('a stream and a snapshot exclude each other', async (t) => {
@@ -70,7 +70,7 @@ t.test('a stream and a snapshot exclude each other', async (t) => {
   t.equal(lab.move?.step, 'prepare');
   lab.settle();
   lab.apply({ type: 'vmMoveBuilt', ...of, runner: RUNNER });
-  t.match(said(lab.apply({ type: 'vmSnapshot', name: 'db' })), 'changing hosts');
+  t.match(said(lab.apply({ type: 'vmSnapshot', name: 'db' })), 'is migrating to n2');
 });
 
 t.test('an obstacle makes a migration offline, and --live refuses it', async (t) => {
@@ -91,11 +91,14 @@ t.test('an obstacle makes a migration offline, and --live refuses it', async (t)
 t.test('what is under way on the source is an obstacle', async (t) => {
   const lab = new LiveCluster();
   const { db } = lab;
-  t.equal(liveObstacle(db), undefined);
-  t.match(liveObstacle({ ...db, status: { ...db.status, reason: 'ChangingCdrom' } }), 'CD-ROM');
-  t.match(liveObstacle({ ...db, status: { ...db.status, currentRunner: 'next' } }), 'a disk was added');
-  t.match(liveObstacle({ ...db, volumes: db.volumes?.map((one) => ({ ...one, growing: true })) }), 'is being changed');
-  t.match(liveObstacle({ ...db, restarts: 1 }), 'restarted');
+  t.equal(liveObstacle(lab.state, db), undefined);
+  t.match(liveObstacle(lab.state, { ...db, status: { ...db.status, reason: 'ChangingCdrom' } }), 'CD-ROM');
+  t.match(liveObstacle(lab.state, { ...db, status: { ...db.status, currentRunner: 'next' } }), 'a disk was added');
+  t.match(
+    liveObstacle(lab.state, { ...db, volumes: db.volumes?.map((one) => ({ ...one, growing: true })) }),
+    'is growing',
+  );
+  t.match(liveObstacle(lab.state, { ...db, restarts: 1 }), 'restarted');
 });
 
 t.test('a drain tries live once, and then cold', async (t) => {
@@ -168,6 +171,6 @@ t.test('a scheduled backup waits for the arrival', async (t) => {
 t.test('nothing changes the name or the build of a guest that has not gone on yet', async (t) => {
   const lab = new LiveCluster();
   lab.apply({ type: 'vmHandedOver', ...lab.stream(), pid: 9 });
-  t.match(said(lab.apply({ type: 'vmRename', name: 'db', to: 'other' })), 'on its way');
+  t.match(said(lab.apply({ type: 'vmRename', name: 'db', to: 'other' })), 'is arriving');
   t.notOk(lab.apply({ type: 'vmUpdate', name: 'db', spec: lab.db.spec, rebuild: true }).ok);
 });

@@ -8,15 +8,14 @@ import { assert } from '../../base/assert.ts';
 import type { Host } from '../../model/host/host.ts';
 import { isArriving } from '../../model/move/live.ts';
 import { type Move, streamOf, withoutMove } from '../../model/move/move.ts';
-import { isPending } from '../../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { isDisposable } from '../../model/volume/vm-data.ts';
 import { aboutVm, hostNameOf } from '../about.ts';
+import { isBusy } from '../activity/busy.ts';
 import type { Entry } from '../kind.ts';
 import { handOver, isOpenToReceiver } from '../mirror/take-over.ts';
 import { assign, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
-import { snapshotsOf } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
@@ -30,6 +29,7 @@ import { withStartAwaited, withStartSeen } from './starts.ts';
  * result has both, the move must not begin.
  */
 export function moveMode(
+  state: ClusterState,
   vm: Vm,
   [source, target]: readonly [Host, Host | undefined],
   { cause, way, mibPerSecond }: Pick<MoveCommand<'vmMove'>, 'cause' | 'way' | 'mibPerSecond'>,
@@ -41,17 +41,9 @@ export function moveMode(
   // no longer fitted on its target (`isUnfit`).
   const { liveIndex = 0, isUnfit } = vm.moveFailure ?? {};
   const hasFailedInThisDrain = cause === 'drain' && !isUnfit && liveIndex > (source.drain?.index ?? 0);
-  const whyCold = hasFailedInThisDrain ? vm.moveFailure?.message : liveObstacle(vm, target);
+  const whyCold = hasFailedInThisDrain ? vm.moveFailure?.message : liveObstacle(state, vm, target);
   if (whyCold !== undefined) return { whyCold: whyCold.slice(0, 256), ...only };
   return { live: { ...only, ...(mibPerSecond && { mibPerSecond }) } };
-}
-
-/**
- * Whether the stream must wait for an earlier arrival or for a pending snapshot. A snapshot pauses the guest, and would
- * resume it on the source after the hand-over.
- */
-export function streamWaits(state: ClusterState, vm: Vm): boolean {
-  return isArriving(vm) || vmVolumes(vm).some((volume) => snapshotsOf(state, volume).some(isPending));
 }
 
 /** Aborts a live migration, and records why. `isUnfit` says that the VM no longer fits on its target. */
@@ -67,11 +59,11 @@ export function failLive(tx: Transaction, vm: Vm, { index, targetId = 0 }: Move,
  * continues offline, or ends if it must be live.
  */
 export function beginStream(tx: Transaction, vm: Vm, move: Move, runner: string | undefined): Verdict {
-  if (streamWaits(tx.state, vm)) return unchanged();
+  if (isBusy(tx.state, vm, 'stream')) return unchanged();
   const target = tx.state.host(move.targetId);
   const runnerProblem =
     runner === vm.status.bootedRunner ? undefined : `${target?.name} could not get the build that it runs`;
-  const why = liveObstacle(vm, target) ?? runnerProblem;
+  const why = liveObstacle(tx.state, vm, target) ?? runnerProblem;
   const { live, ...cold } = move;
   if (why !== undefined && live?.only === true) return failLive(tx, vm, move, why);
   tx.put({ ...vm, moving: why === undefined ? { ...move, step: 'stream' } : { ...cold, whyCold: why.slice(0, 256) } });

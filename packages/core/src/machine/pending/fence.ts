@@ -11,22 +11,16 @@
  *
  * Every step has a new index, so that a late confirmation does not count for another step.
  */
-import { isArriving } from '../../model/move/live.ts';
+
 import { FENCE_FIELDS, wantedSpec, withFieldsOf } from '../../model/pending/pending.ts';
 import { isFenced, type Vm } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
+import { isBusy } from '../activity/busy.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, unchanged, type Verdict } from '../verdict.ts';
 import type { VmCommand } from '../vm/commands.ts';
 import { awaitingStart, awaitsFence, mayBeRunning, withPending } from '../vm/split-update.ts';
 import { update } from '../vm/update.ts';
-
-/**
- * Whether the VM is moving, transferring volumes or being deleted. It cannot be updated then, so the steps must wait.
- */
-export function isMovingOrDeleting(vm: Vm): boolean {
-  return (vm.moving ?? vm.volumeTransfer) !== undefined || isArriving(vm) || vm.deleting;
-}
 
 function withoutFenceChange({ fenceChange: _, ...vm }: Vm): Vm {
   return vm;
@@ -54,7 +48,8 @@ export function applyVmFenceConfirmed(tx: Transaction, command: VmCommand<'vmFen
   const vm = tx.state.vm(command.name);
   if (vm?.uid !== command.uid || vm.assignment?.hostId !== command.hostId) return unchanged();
   const { fenceChange } = vm;
-  if (fenceChange?.index !== command.index || isMovingOrDeleting(vm)) return unchanged();
+  // The last step is an update, so all steps wait while the VM takes none.
+  if (fenceChange?.index !== command.index || isBusy(tx.state, vm, 'update')) return unchanged();
   if (!awaitsFence(vm)) tx.put(withoutFenceChange(vm));
   else if (fenceChange.isWatched === true) turnOn(tx, vm);
   else tx.put<Vm>({ ...vm, fenceChange: { index: tx.index, isWatched: true } });
@@ -67,14 +62,14 @@ export function settleFence(tx: Transaction, before: Vm, vm: Vm): void {
   const awaits = awaitsFence(vm);
   // No steps are needed if the watchdog already has the guest, or if the guest has no process.
   if (isFenced(spec) || !mayBeRunning(tx.state, vm)) {
-    if (awaits && !isMovingOrDeleting(vm)) turnOn(tx, vm);
+    if (awaits && !isBusy(tx.state, vm, 'update')) turnOn(tx, vm);
     else if (fenceChange !== undefined) tx.put(withoutFenceChange(vm));
     return;
   }
   // The steps begin when failover is requested, or has just been turned off.
   const begins = fenceChange === undefined && (awaits || isFenced(before.spec));
-  // Step 2 falls back to step 1 if the request was withdrawn, or if the VM is moving or has a new epoch.
-  const isStepObsolete = !awaits || isMovingOrDeleting(vm) || before.assignment?.epoch !== vm.assignment?.epoch;
+  // Step 2 falls back to step 1 if the request was withdrawn, or if the VM is busy or has a new epoch.
+  const isStepObsolete = !awaits || isBusy(tx.state, vm, 'update') || before.assignment?.epoch !== vm.assignment?.epoch;
   if (begins || (fenceChange?.isWatched === true && isStepObsolete))
     tx.put<Vm>({ ...vm, fenceChange: { index: tx.index } });
 }

@@ -4,10 +4,12 @@
  * back. An automatic start, as after a crash or a failover, must need neither a quorum nor a build, so it keeps the
  * spec that is known to work.
  */
+
 import { ERROR_CODES, type ErrorBody } from '../../base/errors.ts';
 import { wantedSpec } from '../../model/pending/pending.ts';
 import { type Vm, vmSpecSchema } from '../../model/vm/vm.ts';
 import { aboutVm } from '../about.ts';
+import { isBusy } from '../activity/busy.ts';
 import { startRefusal } from '../placement/start-room.ts';
 import type { ClusterState } from '../state/state.ts';
 import { Transaction } from '../state/transaction.ts';
@@ -15,7 +17,7 @@ import { no, type Verdict } from '../verdict.ts';
 import type { VmCommand } from '../vm/commands.ts';
 import { causesText } from '../vm/spec-changes.ts';
 import { awaitingStart } from '../vm/split-update.ts';
-import { applyVmUpdate, changeSpec, draftUpdate, isBusy } from '../vm/update.ts';
+import { applyVmUpdate, changeSpec, draftUpdate } from '../vm/update.ts';
 import { applyDeclaredPower, applyVmRestart, applyVmSetPower, setPower } from '../vm/vm.ts';
 
 /**
@@ -100,7 +102,7 @@ export function restartWithPending(tx: Transaction, command: VmCommand<'vmRestar
     return (vm?.power === 'running' && startSmaller(tx, name, verdict)) || takePending(tx, name, verdict);
   }
   // A busy VM cannot revert its pending changes either, so do not advise that.
-  if (draft.error.code === ERROR_CODES.conflict && vm !== undefined && isBusy(vm))
+  if (draft.error.code === ERROR_CODES.conflict && vm !== undefined && isBusy(tx.state, vm, 'update'))
     return no(draft.error.code, draft.error.message, { name });
   const wayOut = `To restart without them, first run \`n3xctl vm revert ${name}\``;
   return no(draft.error.code, `the pending changes cannot take effect: ${draft.error.message}. ${wayOut}`, { name });

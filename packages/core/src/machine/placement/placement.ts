@@ -7,11 +7,13 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { hostZone } from '../../model/host/host.ts';
 import { awaitsImages } from '../../model/image/image-uses.ts';
 import { type Vm, vmPriority } from '../../model/vm/vm.ts';
-import { awaitsTakeOver, isDisposable } from '../../model/volume/vm-data.ts';
+import { isDisposable } from '../../model/volume/vm-data.ts';
 import { aboutVm } from '../about.ts';
+import { busyProblem } from '../activity/busy.ts';
 import type { Entry } from '../kind.ts';
 import { protectingGuarantee } from '../project/quota.ts';
 import { withoutVms } from '../state/occupancy.ts';
+import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { assign, decision, unfit } from './assign.ts';
@@ -68,13 +70,19 @@ export function applyVmPlace(tx: Transaction, command: PlacementCommand<'vmPlace
 }
 
 /** Why `other` must not be preempted for `vm`, or undefined if it may be. */
-function whyNotPreemptible(other: Vm | undefined, vm: Vm, victim: Victim, hostId: number): string | undefined {
-  if (other === undefined || other.uid !== victim.uid) return 'is gone';
-  if (other.assignment?.hostId !== hostId || other.assignment.epoch !== victim.epoch) return 'has moved';
-  if (other.deleting || other.moving !== undefined) return 'is already leaving';
-  if (vmPriority(other) >= vmPriority(vm)) return 'has the same or a higher priority';
-  if (awaitsTakeOver(other)) return 'is being adopted';
-  return isDisposable(other) ? undefined : 'has its data there';
+function whyNotPreemptible(
+  state: ClusterState,
+  other: Vm | undefined,
+  vm: Vm,
+  victim: Victim,
+  hostId: number,
+): string | undefined {
+  if (other === undefined || other.uid !== victim.uid) return 'it is gone';
+  if (other.assignment?.hostId !== hostId || other.assignment.epoch !== victim.epoch) return 'it has moved';
+  const busy = busyProblem(state, other, 'preemption');
+  if (busy !== undefined) return busy;
+  if (vmPriority(other) >= vmPriority(vm)) return 'it has the same or a higher priority';
+  return isDisposable(other) ? undefined : 'it has its data there';
 }
 
 type Victim = PlacementCommand<'vmPreempt'>['victims'][number];
@@ -92,9 +100,9 @@ export function applyVmPreempt(tx: Transaction, command: PlacementCommand<'vmPre
   const victims = new Map<string, Vm>();
   for (const victim of command.victims) {
     const other = tx.state.vm(victim.name);
-    const why = whyNotPreemptible(other, vm, victim, host.id);
+    const why = whyNotPreemptible(tx.state, other, vm, victim, host.id);
     if (why !== undefined || other === undefined) {
-      const message = `VM ${victim.name} cannot be preempted for ${vm.name}: it ${why}. Decide again`;
+      const message = `VM ${victim.name} cannot be preempted for ${vm.name}: ${why}. Decide again`;
       return no(ERROR_CODES.conflict, message, { name: vm.name, victim: victim.name });
     }
     victims.set(other.name, other);

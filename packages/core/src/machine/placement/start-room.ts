@@ -39,8 +39,7 @@ function shortagesOn(state: ClusterState, vm: Vm, host: Host, isExcluded: (other
 
 /** Whether the scheduler may place the VM anew. A start must never lose data, not even that of a disposable VM. */
 function mayBePlacedAnew(state: ClusterState, vm: Vm, host: Host): boolean {
-  if (!host.reachable || vm.deleting || vm.moving !== undefined || whyMustStay(state, vm, 'drain') !== undefined)
-    return false;
+  if (!host.reachable || vm.moving !== undefined || whyMustStay(state, vm, 'drain') !== undefined) return false;
   if (needsNoHostData(vm) && vmVolumes(vm).length + placesOf(vm).length > 0) return false;
   return strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement) !== 'manual';
 }

@@ -5,7 +5,6 @@
  * Snapshots belong to a "line": the history of a volume, which its replacement continues after a restore or a failover.
  * A "view" is a temporary point-in-time image that a running QEMU serves, and is not a copy of the data.
  */
-import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import {
   hasViewed,
@@ -15,10 +14,9 @@ import {
   type SnapshotPurpose,
   snapshotIndex,
 } from '../../model/snapshot/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { lineOf, type VmVolume } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
-import { no, notFound, type Verdict } from '../verdict.ts';
+import { notFound, type Verdict } from '../verdict.ts';
 import { volumeOf } from '../volume/volume-of.ts';
 
 /** A volume, and its VM if it has one. */
@@ -91,20 +89,6 @@ export function commonBase(
     .sort((a, b) => Number(hasViewed(a, hostIds[0])) - Number(hasViewed(b, hostIds[0])) || distance(a) - distance(b));
   const part = base?.parts.find((one) => one.line === line) ?? base?.parts.find(({ name }) => name === stored?.name);
   return base === undefined || part === undefined ? undefined : { snapshot: base.id, uid: part.uid };
-}
-
-/** Why a VM must keep its volumes for now: a clone or an image waits for the snapshot of them. */
-export function cloningRefusal(state: ClusterState, vm: Vm): Verdict | undefined {
-  const pending = vmVolumes(vm).flatMap((volume) => snapshotsOf(state, volume, 'image').filter(isPending));
-  const [image] = pending.flatMap(({ id }) => state.indexes.images.madeFrom(id) ?? []);
-  if (image !== undefined) {
-    const message = `image ${image} is being made from VM ${vm.name}: wait until it is ready, or run \`n3xctl image delete ${image}\` first`;
-    return no(ERROR_CODES.refused, message, { name: vm.name });
-  }
-  const isAwaited = (one: Snapshot): boolean => isPending(one) && state.indexes.snapshots.usersOf(one.id).length > 0;
-  if (!vmVolumes(vm).some((volume) => snapshotsOf(state, volume, 'clone').some(isAwaited))) return undefined;
-  const message = `VM ${vm.name} is being cloned: wait until the clone has its data, or delete the clone first`;
-  return no(ERROR_CODES.refused, message, { name: vm.name });
 }
 
 /** The answer for a snapshot that does not exist. */

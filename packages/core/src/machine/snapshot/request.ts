@@ -5,8 +5,6 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { copyMib } from '../../model/mirror/mirror.ts';
-import { isArriving } from '../../model/move/live.ts';
-import { isLeaving, streamOf } from '../../model/move/move.ts';
 import {
   SNAPSHOTS_MAX,
   type Snapshot,
@@ -14,12 +12,12 @@ import {
   snapshotId,
   snapshotIndex,
 } from '../../model/snapshot/snapshot.ts';
-import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { unsavedText } from '../../model/volume/data-place-text.ts';
-import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { poolAbilities, poolFailure } from '../../model/volume/pool.ts';
 import { unsavedPlaces } from '../../model/volume/vm-data.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
+import { busyProblem } from '../activity/busy.ts';
 import { jobFilling } from '../backup/queue.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -110,26 +108,16 @@ function noVolumesText(vm: Vm | undefined): string {
     : 'it has no volumes that n3x manages';
 }
 
-function busyProblem(vm: Vm): string | undefined {
-  if (vm.volumeTransfer !== undefined) return 'its data is being transferred: try again when that is done';
-  if (vm.deleting) return 'the VM is being deleted';
-  const isMoving = isLeaving(vm) || streamOf(vm) !== undefined || isArriving(vm);
-  return isMoving ? 'the VM is changing hosts: try again when it has arrived' : undefined;
-}
-
 /** Why no snapshot can be taken now; undefined when it can. */
 export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): string | undefined {
   const { vm } = subject;
   const volumes = volumesIn(subject);
-  if (vm?.foundVolumes !== undefined) return volumesDifferProblem(vm);
-  if (volumes.length === 0) return noVolumesText(vm);
-  const busy = vm && busyProblem(vm);
-  if (busy !== undefined) return busy;
-  const moving = changingPool(state, vm ?? { volumes: [...volumes] });
-  if (moving !== undefined) return `volume ${moving.name} moves to another pool: try again when that is done`;
   const runs = vm !== undefined && vm.assignment !== null && !isStopped(state, vm);
-  // The host would look for the guest under the new name, and wrongly treat the volumes as idle.
-  if (runs && isRenaming(vm)) return 'the VM restarts under its new name: try again when it runs';
+  const busy = vm && busyProblem(state, vm, runs ? 'snapshot' : 'stoppedSnapshot');
+  if (busy !== undefined) return busy;
+  if (volumes.length === 0) return noVolumesText(vm);
+  const moving = vm === undefined ? changingPool(state, { volumes: [...volumes] }) : undefined;
+  if (moving !== undefined) return `volume ${moving.name} moves to another pool: try again when that is done`;
   const mayCopy = WORTH_A_COPY.includes(subject.purpose);
   for (const volume of volumes) {
     const { name, created, origin, place } = volume;

@@ -21,6 +21,7 @@ import {
   volumeUid,
   withoutPoolMove,
 } from '../../model/volume/volume.ts';
+import { busyRefusal } from '../activity/busy.ts';
 import { withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
@@ -37,7 +38,7 @@ import { dataFits, type RestoredVolume } from '../volume/thin.ts';
 import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
 import { toVmVolume, volumeSpecs } from '../volume/volumes.ts';
 import type { SnapshotCommand } from './commands.ts';
-import { cloningRefusal, holdersOf, unknownSnapshot } from './find.ts';
+import { holdersOf, unknownSnapshot } from './find.ts';
 import { putWithTargets } from './snapshot.ts';
 
 /**
@@ -252,8 +253,8 @@ interface Restore {
 /** Replaces volumes of a VM. The last argument is the VM with any other changes of this entry. */
 function restoreVm(tx: Transaction, vm: Vm, { snapshot, volumes, isTrial }: Restore, updatedVm = vm): Verdict {
   const replaced =
-    notStoppedRefusal(tx.state, isTrial ? { ...vm, assignment: null } : vm, 'restored') ??
-    cloningRefusal(tx.state, vm) ??
+    busyRefusal(tx.state, vm, 'rollback') ??
+    (isTrial ? undefined : notStoppedRefusal(tx.state, vm, 'restored')) ??
     planInPlace(tx, snapshot, volumes, vm);
   if (!Array.isArray(replaced)) return replaced;
   if (isTrial) return unchanged();

@@ -17,6 +17,7 @@ import { awaitsLookup } from '../../model/vm/vm-pins.ts';
 import { isElsewhere, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { ClaimIndex } from './claim-index.ts';
 import { ImageIndexes } from './image-indexes.ts';
+import { JobIndex } from './job-index.ts';
 import { LabelCounts } from './label-counts.ts';
 import { type Loads, Occupancy } from './occupancy.ts';
 import { type ProjectUse, ProjectUses } from './project-use.ts';
@@ -60,6 +61,7 @@ export class VmIndexes implements Loads {
   readonly images = new ImageIndexes();
   readonly unused = new UnusedData();
   readonly claims = new ClaimIndex();
+  readonly jobs = new JobIndex();
   readonly devices = new Map<string, Device>();
   readonly #byHost = new Map<number, HostIndex>();
   readonly #zoneOfHost = new Map<number, string>();

@@ -2,29 +2,9 @@
  * Indexes over snapshots and lines. A "line" is the history of a volume, which its replacement continues after a
  * restore or a failover. Like all indexes, these are derived and never stored.
  */
-import { type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
+import { isPending, type Snapshot, snapshotIndex } from '../../model/snapshot/snapshot.ts';
 import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
-
-/**
- * Holds several values per key, and counts each. A value may be added twice, so the order of the changes within an
- * entry does not matter.
- */
-class Counted<Key> {
-  readonly #values = new Map<Key, Map<string, number>>();
-
-  count(key: Key, value: string, by: 1 | -1): void {
-    const values = this.#values.get(key) ?? new Map<string, number>();
-    const count = (values.get(value) ?? 0) + by;
-    if (count === 0) values.delete(value);
-    else values.set(value, count);
-    if (values.size === 0) this.#values.delete(key);
-    else this.#values.set(key, values);
-  }
-
-  of(key: Key): string[] {
-    return [...(this.#values.get(key)?.keys() ?? [])];
-  }
-}
+import { Counted } from './counted.ts';
 
 /** Sums by key. */
 class Sums {
@@ -46,6 +26,7 @@ const newestFirst = (a: string, b: string): number => snapshotIndex(b) - snapsho
 /** Indexes over snapshots and lines. Every answer is sorted, so it is the same on all hosts. */
 export class SnapshotIndexes {
   readonly #ofLine = new Counted<string>();
+  readonly #pendingOfLine = new Counted<string>();
   readonly #onHost = new Counted<number>();
   readonly #volumeOfLine = new Counted<string>();
   readonly #users = new Counted<string>();
@@ -59,6 +40,11 @@ export class SnapshotIndexes {
   /** Ids of the snapshots of a line, newest first. */
   ofLine(line: string): string[] {
     return this.#ofLine.of(line).sort(newestFirst);
+  }
+
+  /** Ids of the snapshots of a line that have yet to be taken, newest first. */
+  pendingOf(line: string): string[] {
+    return this.#pendingOfLine.of(line).sort(newestFirst);
   }
 
   /** Ids of the snapshots that a host takes, holds or fetches, newest first. */
@@ -104,6 +90,7 @@ export class SnapshotIndexes {
     if (snapshot === undefined) return;
     const { id, purpose, parts, holders, targets } = snapshot;
     for (const { line } of parts) this.#ofLine.count(line, id, by);
+    if (isPending(snapshot)) for (const { line } of parts) this.#pendingOfLine.count(line, id, by);
     for (const { hostId } of [snapshot, ...holders, ...targets]) this.#onHost.count(hostId, id, by);
     if (purpose !== 'user' && purpose !== 'schedule') return;
     const hostIds = new Set([...holders, ...targets].map(({ hostId }) => hostId));

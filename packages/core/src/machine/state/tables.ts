@@ -147,6 +147,10 @@ export class StateTables {
       case 'image':
         this.indexes.replaceImage(this.#named.image.put(object), object);
         return undefined;
+      case 'backup':
+        this.indexes.jobs.count(this.#named.backup.put(object), -1);
+        this.indexes.jobs.count(object, 1);
+        return undefined;
       case 'device':
         this.#named.device.put(object);
         this.indexes.devices.set(object.name, object);
@@ -195,6 +199,10 @@ export class StateTables {
       case 'image':
         this.indexes.replaceImage(this.#named.image.get(object.name), undefined);
         this.#named.image.delete(object);
+        return;
+      case 'backup':
+        this.indexes.jobs.count(this.#named.backup.get(object.name), -1);
+        this.#named.backup.delete(object);
         return;
       case 'device':
         this.#named.device.delete(object);

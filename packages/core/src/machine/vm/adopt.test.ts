@@ -68,7 +68,7 @@ t.test('what has no host, or is going, cannot be handed back', async (t) => {
   cluster.apply(adopt({ name: 'db', uid: 'vm-2' }));
   cluster.apply({ type: 'vmDelete', name: 'db' });
   t.match(cluster.apply({ type: 'vmRelease', name: 'db' }), {
-    error: { code: 'N3X_CONFLICT', message: /is being deleted: it cannot be handed back/ },
+    error: { code: 'N3X_CONFLICT', message: /is being deleted: wait until it is gone/ },
   });
 });
 

@@ -4,10 +4,9 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { usedDevices } from '../../model/device/device-uses.ts';
-import { isArriving } from '../../model/move/live.ts';
-import { isRenaming } from '../../model/vm/vm.ts';
 import { UNKNOWN_PLACE } from '../../model/volume/data-place.ts';
 import { declaredVolumes } from '../../model/volume/vm-data.ts';
+import { busyProblem } from '../activity/busy.ts';
 import type { Entry } from '../kind.ts';
 import { applyAddressDraft } from '../network/address-allocation.ts';
 import { decision, unfit } from '../placement/assign.ts';
@@ -68,22 +67,14 @@ export function applyVmRelease(tx: Transaction, command: VmCommand<'vmRelease'>)
   const { name, ifModifiedIndex } = command;
   const vm = tx.state.vm(name);
   if (vm === undefined) return notFound('VM', name, '`n3xctl vm list` shows those that do');
-  if (vm.deleting) {
-    if (vm.releasing === true) return unchanged();
-    return no(ERROR_CODES.conflict, `VM ${name} is being deleted: it cannot be handed back any more`, { name });
-  }
-  const conflict = staleRequestRefusal('VM', vm, ifModifiedIndex);
+  if (vm.releasing === true) return unchanged();
+  const conflict = vm.deleting ? undefined : staleRequestRefusal('VM', vm, ifModifiedIndex);
   if (conflict !== undefined) return conflict;
-  if (isArriving(vm) || vm.moving !== undefined) {
-    const message = `VM ${name} is moving to another host: hand it back once it is there`;
-    return no(ERROR_CODES.refused, message, { name });
-  }
+  const busy = busyProblem(tx.state, vm, 'release', `VM ${name}`);
+  if (busy !== undefined) return no(vm.deleting ? ERROR_CODES.conflict : ERROR_CODES.refused, busy, { name });
   if (vm.assignment === null) {
     const message = `VM ${name} has no host that it could be handed back on: delete it with \`n3xctl vm delete ${name}\``;
     return no(ERROR_CODES.refused, message, { name });
-  }
-  if (isRenaming(vm)) {
-    return no(ERROR_CODES.refused, `VM ${name} is being renamed: hand it back when that is done`, { name });
   }
   if (vm.spec.secrets !== undefined) {
     const message = `VM ${name} has secrets, and cannot start without n3x: first run \`n3xctl vm update ${name} --secret none\``;

@@ -181,7 +181,7 @@ function draftClone(
   at: { readonly index: number; readonly atMs: number },
 ): CloneDraft | Verdict {
   const { name, to } = command;
-  const source = findSourceVm(state, name, to);
+  const source = findSourceVm(state, name, to, 'clone');
   if ('ok' in source) return source;
   const refuse = (why: string): Verdict => no(ERROR_CODES.refused, `VM ${name} cannot be cloned: ${why}`, { name });
   if (source.spec.source.kind === 'flake') {

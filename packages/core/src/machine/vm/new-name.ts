@@ -5,6 +5,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
+import { busyRefusal } from '../activity/busy.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 import { unknownVm } from './vm.ts';
@@ -16,10 +17,12 @@ export interface NamedDraft {
 }
 
 /** Returns the VM `name`, or a refusal if `to` cannot be its new name or the name of its clone. */
-export function findSourceVm(state: ClusterState, name: string, to: string): Vm | Verdict {
+export function findSourceVm(state: ClusterState, name: string, to: string, request: 'clone' | 'rename'): Vm | Verdict {
   const vm = state.vm(name);
   if (vm === undefined) return unknownVm(name);
-  if (vm.deleting) return no(ERROR_CODES.conflict, `VM ${name} is being deleted`, { name, deleting: true });
+  // Other activities end, so the caller names them after the problems that last.
+  const deleted = vm.deleting ? busyRefusal(state, vm, request) : undefined;
+  if (deleted !== undefined) return deleted;
   if (projectOf(to) !== projectOf(name)) {
     const message = `${to} is not in the project of VM ${name}: take a VM to another project with \`n3xctl vm export\` and \`n3xctl vm import\``;
     return no(ERROR_CODES.refused, message, { name });

@@ -73,7 +73,7 @@ t.test('what cannot follow refuses, with a way out', async (t) => {
   t.match(said(lab.apply({ ...RENAME, force: true })), 'n3xctl vm unprotect db');
   lab.run({ type: 'vmProtect', name: 'db', isOn: false });
   lab.must(lab.apply({ type: 'vmSnapshot', name: 'db', as: 'now' }));
-  t.match(said(lab.apply(RENAME)), 'its snapshot now is being taken');
+  t.match(said(lab.apply(RENAME)), 'it is getting a snapshot (now)');
   lab.run({
     type: 'policySet',
     name: 'keep',
@@ -83,7 +83,7 @@ t.test('what cannot follow refuses, with a way out', async (t) => {
   t.match(said(lab.apply(RENAME)), /policy keep treats db and main differently.*--force/);
   const forced = { ...RENAME, force: true } as const;
   t.match(lab.apply(forced), { values: { notes: 'policy keep' } });
-  t.match(said(lab.apply({ type: 'vmSnapshot', name: 'main' })), 'restarts under its new name');
+  t.match(said(lab.apply({ type: 'vmSnapshot', name: 'main' })), 'it is being renamed from db');
   t.match(said(lab.apply({ type: 'vmRelease', name: 'main' })), 'is being renamed');
 });
 

@@ -5,20 +5,17 @@
  */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { isArriving } from '../../model/move/live.ts';
 import { preemptedBy } from '../../model/move/move.ts';
 import type { Network } from '../../model/network/network.ts';
 import { type GuestSelector, ruleText } from '../../model/network/network-rule.ts';
-import { isPending } from '../../model/snapshot/snapshot.ts';
 import { withNamedGuest } from '../../model/vm/flake-attribute.ts';
-import { bootOf, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { bootOf, type Vm } from '../../model/vm/vm.ts';
 import { localName } from '../../model/vm/vm-name.ts';
 import { isInVmDirectory } from '../../model/volume/data-place.ts';
 import { dataPlaceText, placeAdvice, volumeObstacle } from '../../model/volume/data-place-text.ts';
-import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { unsavedPlaces } from '../../model/volume/vm-data.ts';
 import { aboutVm } from '../about.ts';
-import { activeJobs } from '../backup/queue.ts';
+import { busyProblem } from '../activity/busy.ts';
 import { unmanagedNameProblem } from '../claim/collisions.ts';
 import { snapshotsOf } from '../snapshot/find.ts';
 import { renameCycle, renamedSuccessors, setsAfter } from '../start-order/changes.ts';
@@ -60,18 +57,18 @@ function permanentProblem(vm: Vm): string | undefined {
   return directoryProblem(vm);
 }
 
-/** Why the VM cannot be renamed right now, mostly because work in progress knows it by its current name. */
-function busyProblem(state: ClusterState, vm: Vm, to: string): string | undefined {
+/** Why the VM cannot be renamed right now, mostly because others know it by its current name. */
+function passingProblem(state: ClusterState, vm: Vm, to: string): string | undefined {
   const { name, uid, assignment } = vm;
   const host = state.host(assignment?.hostId);
   if (host?.reachable === false) return `its host ${host.name} is unreachable. Bring it back first`;
-  if (vm.foundVolumes !== undefined) return volumesDifferProblem(vm);
+  const busy = busyProblem(state, vm, 'rename');
+  if (busy !== undefined) return busy;
   if (host?.facts?.others?.vms.includes(to)) return `${host.name} has a foreign microVM ${to}. Choose another name`;
   const runsAlready = unmanagedNameProblem(state, to);
   if (runsAlready !== undefined) return runsAlready;
   const preempts = [...state.indexes.moving].some((other) => preemptedBy(state.vm(other) ?? {}) === name);
-  if (vm.moving !== undefined || isArriving(vm) || preempts)
-    return 'it is on its way to a host. Try again when it has arrived';
+  if (preempts) return 'it is on its way to a host. Try again when it has arrived';
   // The rename changes their specs, which would end a live migration.
   const moving = renamedSuccessors(state, vm, to).find((one) => one.moving !== undefined);
   if (moving !== undefined)
@@ -79,15 +76,7 @@ function busyProblem(state: ClusterState, vm: Vm, to: string): string | undefine
   const unreleasedDevice = [...state.table('device').all()].find(({ formerClaims }) =>
     formerClaims.some((one) => one.uid === uid),
   );
-  if (unreleasedDevice !== undefined)
-    return `it is still giving the device ${unreleasedDevice.name} back. Try again when that is done`;
-  const job = activeJobs(state).find((one) => one.vm === name || one.creates?.uid === uid);
-  if (job !== undefined)
-    return `job ${job.name} works on it. Wait for that, or run \`n3xctl backup cancel ${job.name}\``;
-  const pending = vmVolumes(vm)
-    .flatMap((volume) => snapshotsOf(state, volume))
-    .find(isPending);
-  return pending && `its snapshot ${pending.name} is being taken. Try again when that is done`;
+  return unreleasedDevice && `it is still giving the device ${unreleasedDevice.name} back. Try again when that is done`;
 }
 
 /** The networks of the VM whose rules name it, with the new name in them. */
@@ -123,13 +112,13 @@ function manualChangeNotes(state: ClusterState, vm: Vm, to: string): string[] {
 /** Computes the effect of `vmRename` without applying it. */
 function draftRename(state: ClusterState, command: Rename): (NamedDraft & { readonly before: Vm }) | Verdict {
   const { name, to, force } = command;
-  const before = findSourceVm(state, name, to);
+  const before = findSourceVm(state, name, to, 'rename');
   if ('ok' in before) return before;
   const conflict = staleRequestRefusal('VM', before, command.ifModifiedIndex);
   if (conflict !== undefined) return conflict;
   const refuse = (why: string, details = {}): Verdict =>
     no(ERROR_CODES.refused, `VM ${name} cannot be renamed: ${why}`, { name, ...details });
-  const problem = permanentProblem(before) ?? busyProblem(state, before, to) ?? renameCycle(state, before, to);
+  const problem = permanentProblem(before) ?? passingProblem(state, before, to) ?? renameCycle(state, before, to);
   if (problem !== undefined) return refuse(problem);
   const manualNotes = manualChangeNotes(state, before, to);
   if (manualNotes.length > 0 && force !== true)

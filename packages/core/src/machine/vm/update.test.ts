@@ -118,7 +118,7 @@ t.test('what is not the time for it', (t) => {
   cluster.apply({ type: 'vmMove', name: 'web', uid, epoch, cause: 'migrate', targetId: 2 });
   t.match(
     cluster.update('web', { vcpu: 2 }),
-    refused('VM web is changing hosts: wait until it has arrived', 'N3X_CONFLICT'),
+    refused('VM web is about to move to n2: wait for that, or run `n3xctl vm migrate web --cancel`', 'N3X_CONFLICT'),
   );
   cluster.apply({ type: 'vmDelete', name: 'web' });
   t.match(

@@ -8,7 +8,6 @@ import { usedDevices } from '../../model/device/device-uses.ts';
 import { activeRunner } from '../../model/follow/switching.ts';
 import { hostZone } from '../../model/host/host.ts';
 import { neededImages, newUses } from '../../model/image/image-uses.ts';
-import { isArriving } from '../../model/move/live.ts';
 import { isLeaving, withoutMove } from '../../model/move/move.ts';
 import { wantedSpec, withFieldsOf } from '../../model/pending/pending.ts';
 import { withRoom } from '../../model/placement/reservation.ts';
@@ -24,6 +23,7 @@ import {
 } from '../../model/vm/vm.ts';
 import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { aboutVm } from '../about.ts';
+import { busyProblem, busyRefusal, isBusy } from '../activity/busy.ts';
 import { protectedSpecRefusal } from '../deletion/guard.ts';
 import { deviceMisfitRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
@@ -39,7 +39,6 @@ import { withoutVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
-import { volumesDifferRefusal } from '../volume/differing.ts';
 import { agentRefusal } from './agent-refusal.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
@@ -135,29 +134,14 @@ function maxLossRefusal(vm: Vm, spec: VmSpec): Verdict | undefined {
   return whyBound === undefined ? undefined : refused(vm, `--max-loss cannot work, because VM ${vm.name} ${whyBound}`);
 }
 
-/** Whether a move or a transfer blocks all updates of a VM until it ends. */
-export function isBusy(vm: Vm): boolean {
-  return vm.moving !== undefined || isArriving(vm) || vm.volumeTransfer !== undefined;
-}
-
 /** The VM and its addresses as an update would leave them, or the refusal of that update. */
 export type UpdateDraft = { readonly vm: Vm; readonly addresses: AddressDraft } | { readonly refusal: Verdict };
 
 /** Computes an update without applying it. */
 export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDraft {
   const next = withSurvivingFields(tx, vm, asked);
-  if (vm.deleting)
-    return {
-      refusal: no(ERROR_CODES.conflict, `VM ${vm.name} is being deleted: wait until it is gone`, { name: vm.name }),
-    };
-  if (vm.moving !== undefined || isArriving(vm)) {
-    const message = `VM ${vm.name} is changing hosts: wait until it has arrived`;
-    return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name }) };
-  }
-  if (vm.volumeTransfer !== undefined) {
-    const message = `the data of VM ${vm.name} is being transferred: wait until that is done`;
-    return { refusal: no(ERROR_CODES.conflict, message, { name: vm.name }) };
-  }
+  const busy = busyProblem(tx.state, vm, 'update', `VM ${vm.name}`);
+  if (busy !== undefined) return { refusal: no(ERROR_CODES.conflict, busy, { name: vm.name }) };
   const misfit = inForce(tx.state, ACCESS_KEPT_SINCE) && next !== asked && accessMisfit(asked.spec, next.spec);
   if (misfit) return { refusal: refused(vm, `VM ${vm.name} cannot roll back: ${misfit}`) };
   const refusal =
@@ -180,8 +164,8 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
   if (dependencyRefusal !== undefined) return { refusal: dependencyRefusal };
   const changed = withSpec(tx, vm, next);
   const restarts = changed.revision !== vm.revision && vm.power === 'running';
-  const volumesRefusal = restarts ? volumesDifferRefusal(vm, 'restarted for this change') : undefined;
-  if (volumesRefusal !== undefined) return { refusal: volumesRefusal };
+  const restartRefusal = restarts ? busyRefusal(tx.state, vm, 'restart') : undefined;
+  if (restartRefusal !== undefined) return { refusal: restartRefusal };
   const draft = withNewAllocation(tx.state, vm, changed, next.restores);
   if ('refusal' in draft) return draft;
   const capacityRefusal = quotaRefusal(tx.state, vm, draft.vm, 'be updated') ?? fitRefusal(tx.state, vm, draft.vm);
@@ -293,7 +277,10 @@ export function changeSpec(tx: Transaction, vm: Vm, asked: UpdateRequest): Verdi
   // The rest adds a hint to a refusal, if the update would have applied the pending changes without being asked to.
   if (verdict.ok || asked.when !== undefined || vm.pending === undefined || pending !== undefined) return verdict;
   // Adds no hint about pending changes if they are not the cause of the refusal.
-  if (vm.deleting || isBusy(vm) || changedFields(vm.spec, now).every((field) => !vm.pending?.fields.includes(field)))
+  if (
+    isBusy(tx.state, vm, 'update') ||
+    changedFields(vm.spec, now).every((field) => !vm.pending?.fields.includes(field))
+  )
     return verdict;
   const { code, message, details } = verdict.error;
   return no(

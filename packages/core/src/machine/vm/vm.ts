@@ -15,6 +15,7 @@ import { isHalted, type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts'
 import { projectOf } from '../../model/vm/vm-name.ts';
 import type { DeclaredVolume, StoredVolume } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
+import { busyRefusal } from '../activity/busy.ts';
 import { collisionRefusal, unmanagedNameProblem } from '../claim/collisions.ts';
 import { deviceRefusal } from '../device/uses.ts';
 import { imageRefusal } from '../image/uses.ts';
@@ -28,13 +29,11 @@ import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
 import { quotaRefusal } from '../project/quota.ts';
 import { missingSecretRefusal } from '../secret/uses.ts';
-import { cloningRefusal } from '../snapshot/find.ts';
 import { startOrderRefusal } from '../start-order/changes.ts';
 import { type Difference, differences, shown } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
-import { volumesDifferRefusal } from '../volume/differing.ts';
 import { draftVolumes, releaseVolumes } from '../volume/volumes.ts';
 import { agentRefusal } from './agent-refusal.ts';
 import { allocate } from './allocation.ts';
@@ -309,7 +308,8 @@ export function withKeptReservation(state: ClusterState, vm: Vm): Vm {
 
 /** Starts a VM, or stops it until a user starts it again. */
 export function setPower(tx: Transaction, vm: Vm, power: Vm['power']): Verdict {
-  if (vm.deleting) return beingDeleted(vm);
+  const busy = busyRefusal(tx.state, vm, power === 'running' ? 'start' : 'stop');
+  if (busy !== undefined) return busy;
   if (vm.collision !== undefined) {
     const { collision: _, ...rest } = vm;
     if (power !== vm.power) return setPower(tx, rest, power);
@@ -346,14 +346,13 @@ export function applyVmRestart(tx: Transaction, command: VmCommand<'vmRestart'>)
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
   const { vm } = found;
-  if (vm.deleting) return beingDeleted(vm);
-  if (vm.power === 'stopped') {
+  if (vm.power === 'stopped' && !vm.deleting) {
     return no(ERROR_CODES.refused, `VM ${vm.name} is stopped: start it with \`n3xctl vm start ${vm.name}\``, {
       name: vm.name,
       power: vm.power,
     });
   }
-  const refusal = volumesDifferRefusal(vm, 'restarted') ?? startRefusal(tx.state, vm);
+  const refusal = busyRefusal(tx.state, vm, 'restart') ?? startRefusal(tx.state, vm);
   if (refusal !== undefined) return refusal;
   // A new generation tells the outcome of this request from that of a stop which the guest has ignored.
   const next = isStopIgnored(tx.state, vm) ? { ...vm, generation: vm.generation + 1 } : vm;
@@ -385,8 +384,8 @@ export function applyVmDelete(tx: Transaction, command: VmCommand<'vmDelete'>): 
   }
   const found = findTarget(tx, command);
   if ('refusal' in found) return found.refusal;
-  const cloning = cloningRefusal(tx.state, found.vm);
-  if (cloning !== undefined) return cloning;
+  const busy = busyRefusal(tx.state, found.vm, 'deletion');
+  if (busy !== undefined) return busy;
   const next = shouldKeepVolumes ? keepingVolumes(found.vm) : found.vm;
   if (next.assignment === null) {
     removeVm(tx, next);

@@ -192,7 +192,7 @@ t.test('nothing changes while something of the VM may write', (t) => {
   const { assignment, uid: vmUid } = lab.vm('db');
   const move = { name: 'db', uid: vmUid, epoch: assignment?.epoch ?? 0, cause: 'migrate' } as const;
   t.match(lab.apply({ type: 'vmMove', ...move, targetId: 2 }), { ok: true });
-  t.match(lab.detach(uid), refusal('VM db is changing hosts: its volumes can be changed once it has'));
+  t.match(lab.detach(uid), refusal('VM db is moving to n2: wait for that'));
   lab.apply({ type: 'vmMigrateCancel', name: 'db' });
   t.match(lab.detach(uid), { ok: true, changed: true });
   lab.apply({ type: 'vmDelete', name: 'db' });

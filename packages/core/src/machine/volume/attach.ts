@@ -26,12 +26,12 @@ import { dataPlaceText, volumeObstacle } from '../../model/volume/data-place-tex
 import { placesOf, placeTypeOf, serves } from '../../model/volume/vm-data.ts';
 import { DEFAULT_POOL, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume/volume.ts';
 import { volumeNameFor } from '../../model/volume/volume-name.ts';
+import { busyRefusal } from '../activity/busy.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { decision } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import { describeMisfit } from '../placement/fit-text.ts';
 import { quotaRefusal } from '../project/quota.ts';
-import { cloningRefusal } from '../snapshot/find.ts';
 import { takeSnapshotsAlong } from '../snapshot/hand-over.ts';
 import { differences, shown } from '../state/difference.ts';
 import { withoutVms } from '../state/occupancy.ts';
@@ -43,7 +43,6 @@ import { withSpec } from '../vm/revisions.ts';
 import { bootRefusal, unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
 import { declarationOf, fileSystemOf } from './declared.ts';
-import { volumesDifferRefusal } from './differing.ts';
 import { liveRunner, startingRefusal, withProcessKept } from './live.ts';
 import { notStoppedRefusal } from './quiet.ts';
 import { unknownVolume, volumeOf } from './volume-of.ts';
@@ -82,8 +81,10 @@ function changeRefusal(state: ClusterState, vm: Vm, added?: Volume): Verdict | u
     return refused(vm, `VM ${name} is made from a flake of yours, which declares its disks: change them there`);
   }
   // A running VM that can get the new volume without a stop does not have to be stopped.
-  if (added && liveRunner(state, vm, added) !== undefined) return volumesDifferRefusal(vm, 'given a volume');
-  return (added && startingRefusal(state, vm, added)) ?? notStoppedRefusal(state, vm, 'changed');
+  if (added && liveRunner(state, vm, added) !== undefined) return undefined;
+  const isForGuest = added !== undefined && vm.power === 'running' && vm.assignment !== null;
+  const notLive = isForGuest ? (busyRefusal(state, vm, 'hotplug') ?? startingRefusal(state, vm, added)) : undefined;
+  return notLive ?? notStoppedRefusal(state, vm, 'changed');
 }
 
 /** Why a VM cannot have another volume with this name and mount point. */
@@ -298,7 +299,7 @@ function replaceMemberVolume(tx: Transaction, vm: Vm, old: VmVolume, stored: Sto
   const refusal =
     exchangeRefusal(vm, old, volume, asked) ??
     notStoppedRefusal(tx.state, vm, 'changed') ??
-    cloningRefusal(tx.state, vm) ??
+    busyRefusal(tx.state, vm, 'detachment') ??
     disposableRefusal(vm, stored.uid) ??
     hostMismatchRefusal(tx.state, withVolumes(vm, others), stored);
   if (refusal !== undefined) return refusal;
@@ -391,7 +392,7 @@ function attachToPlace(tx: Transaction, vm: Vm, stored: StoredVolume, place: Dat
     // `extraVolumeRefusal` is called only for its message about the maximum number of volumes.
     (others.length < VOLUMES_MAX ? undefined : extraVolumeRefusal(vm, { name })) ??
     notStoppedRefusal(state, vm, 'changed') ??
-    cloningRefusal(state, vm) ??
+    busyRefusal(state, vm, 'detachment') ??
     disposableRefusal(vm, stored.uid) ??
     hostMismatchRefusal(state, withVolumes(vm, others), stored);
   if (refusal !== undefined) return refusal;
@@ -546,7 +547,7 @@ export function applyVolumeDetach(tx: Transaction, command: VolumeCommand<'volum
   if (conflict !== undefined) return conflict;
   const isDeclared = owned.volume.declared !== undefined;
   const busy = isDeclared ? notStoppedRefusal(tx.state, vm, 'changed') : changeRefusal(tx.state, vm);
-  const refusal = busy ?? cloningRefusal(tx.state, vm);
+  const refusal = busy ?? busyRefusal(tx.state, vm, 'detachment');
   if (refusal !== undefined) return refusal;
   const position = vmVolumes(vm).findIndex((one) => one.uid === uid);
   const volume = vmVolumes(vm)[position];

@@ -3,6 +3,7 @@
  * out. If the guest has used volumes other than the recorded ones, these are the "found" volumes, and a user decides
  * which to keep.
  */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import { moveOf } from '../../model/move/move.ts';
@@ -21,12 +22,12 @@ import {
   withoutPoolMove,
 } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
+import { busyRefusal } from '../activity/busy.ts';
 import { isLost } from '../backup/in-place.ts';
 import { endJob } from '../backup/progress.ts';
 import { activeJobs } from '../backup/queue.ts';
 import { applyVmMoveCancel } from '../move/move.ts';
 import { detachNewerRounds } from '../snapshot/failover.ts';
-import { cloningRefusal } from '../snapshot/find.ts';
 import { oldLineAt, type Replacement, storeReplaced } from '../snapshot/restore.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -320,7 +321,7 @@ export function applyVmResolveVolumes(tx: Transaction, command: VolumeCommand<'v
   const refusal =
     staleRequestRefusal('VM', vm, command.ifModifiedIndex) ??
     mayRunRefusal(tx.state, vm, host, command.keep === 'recorded') ??
-    cloningRefusal(tx.state, vm);
+    busyRefusal(tx.state, vm, 'resolution');
   if (refusal !== undefined) return refusal;
   if (command.keep === 'recorded') return keepRecorded(tx, vm, foundVolumes.volumes, host);
   if (host !== undefined) return keepFound(tx, vm, foundVolumes.volumes, host);

@@ -3,18 +3,10 @@
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import { poolEngine } from '../../model/mirror/mirror.ts';
-import { isArriving } from '../../model/move/live.ts';
-import {
-  isHalted,
-  isRenaming,
-  requestedGeneration,
-  type Vm,
-  type Volume,
-  vmFailover,
-  vmVolumes,
-} from '../../model/vm/vm.ts';
+import { isHalted, requestedGeneration, type Vm, type Volume, vmFailover, vmVolumes } from '../../model/vm/vm.ts';
 import { hotPluggedVolumes } from '../../model/volume/hot-plug.ts';
 import { DEFAULT_POOL } from '../../model/volume/volume.ts';
+import { isBusy } from '../activity/busy.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
@@ -22,7 +14,7 @@ import { no, type Verdict } from '../verdict.ts';
 function canAddLive(state: ClusterState, vm: Vm, { pool = DEFAULT_POOL }: Volume): boolean {
   const host = state.host(vm.assignment?.hostId);
   if (host?.reachable !== true || poolEngine(host, pool) !== undefined) return false;
-  return vm.power === 'running' && !vm.deleting && vm.moving === undefined && !isArriving(vm) && !isRenaming(vm);
+  return vm.power === 'running' && !isBusy(state, vm, 'hotplug');
 }
 
 /** Whether the guest is about to restart or is restarting, for an update or at a user's request. */

@@ -60,7 +60,7 @@ t.test('nothing else reads, enlarges or moves the volume meanwhile', async (t) =
   const cluster = new TwoPools();
   cluster.must(cluster.ask());
   const { name, uid, assignment } = cluster.db;
-  t.match(said(cluster.apply({ type: 'vmSnapshot', name })), /data moves to another pool/);
+  t.match(said(cluster.apply({ type: 'vmSnapshot', name })), /moves to another pool \(data, to nvme\)/);
   t.match(said(cluster.apply({ type: 'volumeGrow', uid: cluster.uid(), sizeMib: 200 })), /it is moving/);
   const epoch = assignment?.epoch ?? 0;
   t.match(said(cluster.apply({ type: 'vmMove', name, uid, epoch, cause: 'migrate', targetId: 2 })), /another pool/);

@@ -5,17 +5,17 @@
  * A field `move`, of an image or of a volume's `place`, is the log index at which the move that brought the data there
  * began. Of two images, the one with the higher index is newer.
  */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import { poolEngine } from '../../model/mirror/mirror.ts';
-import { isArriving } from '../../model/move/live.ts';
 import { TPM_VOLUME } from '../../model/vm/boot-limits.ts';
-import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { commandsText } from '../../model/vm/ways-around.ts';
-import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { cannotReplicateLive, poolAbilities, poolNames } from '../../model/volume/pool.ts';
 import type { PoolMove, VmVolume } from '../../model/volume/volume.ts';
-import { activeJobs, jobFilling } from '../backup/queue.ts';
+import { busyProblem } from '../activity/busy.ts';
+import { jobFilling } from '../backup/queue.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -66,20 +66,16 @@ function whyOnlyStopped({ spec: { source }, status }: Vm, volume: VmVolume): str
 /** Why the state of its VM keeps a volume from moving to another pool now. */
 function vmProblem(state: ClusterState, vm: Vm, volume: VmVolume): string | undefined {
   const { name } = vm;
-  if (vm.deleting) return `VM ${name} is being deleted`;
-  if (vm.moving !== undefined || isArriving(vm) || isRenaming(vm))
-    return `VM ${name} is being moved or renamed: wait for that`;
-  if (vm.volumeTransfer !== undefined) return `the data of VM ${name} is being transferred: wait for that`;
-  const job = activeJobs(state).find(({ replaces }) => replaces?.uid === vm.uid);
-  if (job !== undefined) return `job ${job.name} is restoring VM ${name}: wait for that`;
   const mayRun = vm.power === 'running' || notStoppedRefusal(state, vm, '') !== undefined;
   const why = mayRun ? whyOnlyStopped(vm, volume) : undefined;
-  return volumesDifferProblem(vm) ?? (why && `${why}: first run \`n3xctl vm stop ${name} --wait\``);
+  return why && `${why}: first run \`n3xctl vm stop ${name} --wait\``;
 }
 
 /** Why a volume cannot move to any pool now. */
 function volumeProblem(state: ClusterState, { volume, vm }: OwnedVolume, host: Host): string | undefined {
   const { uid, former } = volume;
+  const busy = vm && busyProblem(state, vm, 'poolMove', `VM ${vm.name}`);
+  if (busy !== undefined) return busy;
   if ('kind' in volume && volume.deleting === true) return 'it is being deleted';
   if ('kind' in volume && volume.moving !== undefined) return 'it moves to another host: wait until it is there';
   if (volume.origin !== undefined || jobFilling(state, uid) !== undefined) return 'it is being restored: wait for that';

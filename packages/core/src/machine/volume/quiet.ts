@@ -1,8 +1,8 @@
 /** Decides from the log whether a process of a VM may be writing to its volumes. */
 
 import { ERROR_CODES } from '../../base/errors.ts';
-import { requestedGeneration, type Vm, type VmPhase, vmVolumes } from '../../model/vm/vm.ts';
-import type { VmVolume } from '../../model/volume/volume.ts';
+import { requestedGeneration, type Vm, type VmPhase } from '../../model/vm/vm.ts';
+import { busyRefusal, isBusy } from '../activity/busy.ts';
 import type { ClusterState } from '../state/state.ts';
 import { no, type Verdict } from '../verdict.ts';
 
@@ -18,33 +18,8 @@ export function hasConfirmedStop(vm: Vm): boolean {
 /** Why a VM's volumes must not be touched now, according to its last report. */
 function mayWriteRefusal(state: ClusterState, vm: Vm, participle: string): Verdict | undefined {
   const { name } = vm;
-  if (vm.deleting) return no(ERROR_CODES.conflict, `VM ${name} is being deleted`, { name, deleting: true });
-  if (vm.moving !== undefined) {
-    return no(
-      ERROR_CODES.refused,
-      `VM ${name} is changing hosts: its volumes can be ${participle} once it has arrived`,
-      {
-        name,
-      },
-    );
-  }
-  if (vm.volumeTransfer !== undefined) {
-    return no(
-      ERROR_CODES.refused,
-      `the data of VM ${name} is being transferred: its volumes can be ${participle} afterwards`,
-      {
-        name,
-      },
-    );
-  }
-  // The origin `outside` means that a job is filling the volume from a backup or a file. No job does so once the
-  // volume's host is gone.
-  const hasHost = ({ place }: VmVolume) => state.host(place?.hostId) !== undefined;
-  if (vmVolumes(vm).some((one) => one.origin?.type === 'outside' && hasHost(one))) {
-    const message = `VM ${name} is being restored: its volumes can be ${participle} when that is done. \`n3xctl backup jobs\` shows it`;
-    return no(ERROR_CODES.refused, message, { name });
-  }
-  if (vm.assignment === null) return undefined;
+  const busy = busyRefusal(state, vm, 'quiet');
+  if (busy !== undefined || vm.assignment === null) return busy;
   const host = state.host(vm.assignment.hostId);
   if (!WRITING_PHASES.has(vm.status.phase) && host?.reachable === true) return undefined;
   const stateText =
@@ -90,7 +65,5 @@ export function notStoppedRefusal(state: ClusterState, vm: Vm, participle: strin
 export function isStoppedOnUnreachableHost(state: ClusterState, vm: Vm): boolean {
   const host = state.host(vm.assignment?.hostId);
   if (host?.reachable !== false || host.membership === 'lost' || host.membership === 'joining') return false;
-  if ((vm.moving ?? vm.volumeTransfer) !== undefined || vmVolumes(vm).some(({ origin }) => origin?.type === 'outside'))
-    return false;
-  return vm.power === 'stopped' && hasConfirmedStop(vm);
+  return !isBusy(state, vm, 'quiet') && vm.power === 'stopped' && hasConfirmedStop(vm);
 }

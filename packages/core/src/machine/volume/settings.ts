@@ -10,6 +10,7 @@ import { isMachineVolume } from '../../model/vm/boot-limits.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { type Protection, type ProtectionChanges, protectionSchema } from '../../model/volume/protection.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
+import { busyProblem } from '../activity/busy.ts';
 import { dataQuotaRefusal, quotaRefusal } from '../project/quota.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
 import { poolProblem } from '../snapshot/request.ts';
@@ -77,8 +78,10 @@ function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: 
   const mirrored = volume.mirror && mirrorGrowProblem(volume.mirror, volume, vm);
   if (mirrored !== undefined) return mirrored;
   if (!volume.created) return 'it does not exist yet: its host creates it before the VM first starts';
-  if (vm?.deleting === true || ('deleting' in volume && volume.deleting === true)) return 'it is being deleted';
-  if ((vm?.moving ?? volume.poolMove) !== undefined || ('moving' in volume && volume.moving !== undefined)) {
+  const busy = vm && busyProblem(state, vm, 'growth', `VM ${vm.name}`);
+  if (busy !== undefined) return busy;
+  if ('deleting' in volume && volume.deleting === true) return 'it is being deleted';
+  if (volume.poolMove !== undefined || ('moving' in volume && volume.moving !== undefined)) {
     return 'it is moving: try again when it has arrived';
   }
   const hostId = volume.place?.hostId ?? NONE;

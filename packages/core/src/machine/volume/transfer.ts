@@ -3,19 +3,17 @@
  * those volumes back (`release`). The host stops the guest, and makes the data available in its new form. The old form
  * stays valid until one log entry ends the transfer, so a failure changes nothing.
  */
+
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
-import { isArriving } from '../../model/move/live.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
-import { isRenaming, type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import type { DataPlace } from '../../model/volume/data-place.ts';
 import { dataPlaceText, placeAdvice, unnamedSharesText, volumeObstacle } from '../../model/volume/data-place-text.ts';
-import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { bindingPlaces, declaredVolumes, isHostBound, placesOf } from '../../model/volume/vm-data.ts';
 import type { VmVolume, VolumeTransfer } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
-import { activeJobs } from '../backup/queue.ts';
-import { cloningRefusal } from '../snapshot/find.ts';
+import { busyProblem } from '../activity/busy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
@@ -23,22 +21,14 @@ import { withHome } from '../vm/data-places.ts';
 import { unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
 import { declaredProblem, draftDeclared, minShareMib, type SizedPlace } from './declared.ts';
-import { changingPool } from './volume-of.ts';
 import { detachOrDelete, withVolumes } from './volumes.ts';
 
 /** The host of a VM whose data can be transferred now, or why there is none. */
-function hostOrProblem(state: ClusterState, vm: Vm): Host | string {
+function hostOrProblem(state: ClusterState, vm: Vm, request: 'transfer' | 'handBack'): Host | string {
   const host = state.host(vm.assignment?.hostId);
-  if (vm.deleting) return 'it is being deleted';
   if (host === undefined) return 'it has no host: start it first';
   if (!host.reachable) return `its host ${host.name} is unreachable: bring that back first`;
-  if (vm.moving !== undefined || isArriving(vm) || isRenaming(vm)) return 'it is being moved or renamed: wait for that';
-  if (vm.volumeTransfer !== undefined) return 'its data is being transferred in the other direction: wait for that';
-  if (changingPool(state, vm) !== undefined) return 'a volume moves to another pool: wait for that';
-  if (vmVolumes(vm).some(({ origin }) => origin !== undefined)) return 'it is being restored: wait for that';
-  const job = activeJobs(state).find(({ saved, replaces }) => (saved ?? replaces)?.uid === vm.uid);
-  if (job !== undefined) return `the ${job.type} ${job.name} uses its volumes: wait for that`;
-  return volumesDifferProblem(vm) ?? host;
+  return busyProblem(state, vm, request) ?? host;
 }
 
 /**
@@ -48,7 +38,6 @@ function hostOrProblem(state: ClusterState, vm: Vm): Host | string {
 export function placesToAdopt(vm: Vm, named?: readonly string[]): DataPlace[] | string {
   if (vm.spec.disposable === true) return `it is disposable: first run \`n3xctl vm update ${vm.name} --no-disposable\``;
   const all = placesOf(vm);
-  if (vm.revision?.state === 'pending' && vm.power === 'running') return 'it is being updated: wait for that';
   const unknown = all.find(({ type }) => type === 'unknown');
   if (unknown !== undefined) return `n3x does not know its disks and shares: ${placeAdvice(vm, unknown)}`;
   const matchesName = ({ path, fullPath, mountPoint }: DataPlace, name: string) =>
@@ -90,7 +79,7 @@ export function applyVmAdoptVolumes(tx: Transaction, command: VolumeCommand<'vmA
   if (vm === undefined) return unknownVm(name);
   if (vm.volumeTransfer?.type === 'adopt') return unchanged({ transfer: vm.volumeTransfer.index });
   const refuse = (why: string) => no(ERROR_CODES.refused, adoptionRefusalText(name, why), { name });
-  const host = hostOrProblem(tx.state, vm);
+  const host = hostOrProblem(tx.state, vm, 'transfer');
   if (typeof host === 'string') return refuse(host);
   const sizes = new Map(command.places.map(({ path, mib }) => [path, mib]));
   const places = placesToAdopt(vm, [...sizes.keys()]);
@@ -117,11 +106,11 @@ export function releaseDeclared(tx: Transaction, vm: Vm): Verdict {
   if (vm.volumeTransfer?.type === 'release') return unchanged({ transfer: vm.volumeTransfer.index });
   const refuse = (why: string) => no(ERROR_CODES.refused, `VM ${name} cannot be handed back: ${why}`, { name });
   if (vm.protected === true) return refuse(`it is protected: first run \`n3xctl vm unprotect ${name}\``);
-  const host = hostOrProblem(tx.state, vm);
+  const host = hostOrProblem(tx.state, vm, 'handBack');
   if (typeof host === 'string') return refuse(host);
   if (vm.status.currentRunner === undefined || declaredVolumes(vm).some(({ created }) => !created))
     return refuse(`it has not run on ${host.name} yet: first run \`n3xctl vm start ${name} --wait\``);
-  return cloningRefusal(tx.state, vm) ?? begin(tx, vm, 'release', declaredVolumes(vm));
+  return begin(tx, vm, 'release', declaredVolumes(vm));
 }
 
 /** Ends the transfer of a stored VM. With a `failure`, the data keeps its old form. */

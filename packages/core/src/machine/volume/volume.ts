@@ -11,9 +11,9 @@ import { startImages } from '../../model/image/image-uses.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { type VmVolume, volumeUid } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
+import { busyRefusal } from '../activity/busy.ts';
 import { imageRefusal } from '../image/uses.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
-import { cloningRefusal } from '../snapshot/find.ts';
 import { rescueSnapshots } from '../snapshot/hand-over.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
@@ -183,7 +183,7 @@ function recreateRefusal(tx: Transaction, vm: Vm, names: ReadonlySet<string>): V
     const hint = all.length === 0 ? 'it has no volumes that n3x manages' : `it has ${all.join(', ')}`;
     return no(ERROR_CODES.notFound, `VM ${name} has no volume ${volume}: ${hint}`, { kind: 'volume', name: volume });
   }
-  return notStoppedRefusal(tx.state, vm, 'recreated') ?? cloningRefusal(tx.state, vm);
+  return notStoppedRefusal(tx.state, vm, 'recreated') ?? busyRefusal(tx.state, vm, 'detachment');
 }
 
 /**

@@ -27,9 +27,14 @@ function differenceText({ volumes = [] }: Vm, found: GuestVolumes): string {
   return onlyRecorded === '' ? 'has used the images there' : `has run without ${onlyRecorded}`;
 }
 
+/** How to end the difference, once the VM is stopped. */
+export function resolutionAdvice(name: string): string {
+  return `run \`n3xctl vm resolve-volumes ${name} --keep found\`, or \`--keep recorded\``;
+}
+
 /** Describes in one line how the volumes differ, and how to resolve that. */
 export function foundVolumesText(vm: Vm, found: GuestVolumes): string {
-  const wayOut = `Stop it, and run \`n3xctl vm resolve-volumes ${vm.name} --keep found\`, or \`--keep recorded\``;
+  const wayOut = `Stop it, and ${resolutionAdvice(vm.name)}`;
   const recordedHost = vm.volumes?.[0]?.place?.host ?? found.host;
   const newerDataNote =
     recordedHost === found.host ? '' : ` If it has run on ${recordedHost} since, that data is newer.`;

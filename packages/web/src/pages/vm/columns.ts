@@ -32,9 +32,10 @@ function backupCell({ backup }: VmBrief): View {
   return [age(backup.atMs, ' ago'), backup.isPartial && [' ', badge('warn', 'partial')]];
 }
 
-/** The Why cell: the VM's migration if it has one, and otherwise its message. */
-function whyCell({ movingTo, move, message }: VmBrief): string {
-  return movingTo ? `moves to ${movingTo}${move?.text ? `: ${move.text}` : ''}` : message;
+/** The Why cell: the VM's move if it has one, and otherwise its message or its other work. */
+function whyCell({ activity, message }: VmBrief): string {
+  const work = [activity?.message, activity?.progress].filter(Boolean).join(': ');
+  return activity?.work === 'moving' ? work : message || work;
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import { countdownText } from '@n3x/cli/sdk/texts/failover-text';
-import { cpuText, moveFields, moveText } from '@n3x/cli/sdk/texts/move-text';
+import { cpuText, moveFields } from '@n3x/cli/sdk/texts/move-text';
 import { standbyText } from '@n3x/cli/sdk/texts/standby-text';
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -73,6 +73,14 @@ function moveMeter({ moving }: VmView): View {
   return totalMib > 0 && meter(doneMib, totalMib, roughSizeMib, 'busy');
 }
 
+/** The VM's own work gets notices. That of its jobs and snapshots is too frequent for that, and is in its details. */
+function activityNotices(vm: VmView): View {
+  return vm.activities?.map(
+    ({ work, message, progress }) =>
+      work && notice('busy', `It ${message}`, progress, work === 'moving' && moveMeter(vm)),
+  );
+}
+
 function notesCard(vm: VmView): View {
   const { name, annotations } = vm;
   return card(
@@ -112,11 +120,11 @@ function startsAfter({ name, spec }: VmView): View {
 }
 
 /**
- * The notices about the VM's state: the reason for its phase, pending changes, moves, and problems with quotas,
+ * The notices about the VM's state: the reason for its phase, pending changes, its work, and problems with quotas,
  * mirrors, backups and other regular copies.
  */
 function stateNotices(vm: VmView): View {
-  const { name, phase, status, movingTo, moveFailure, overQuota, replaced, copies, mirrorProblem, standby } = vm;
+  const { name, phase, status, moveFailure, overQuota, replaced, copies, mirrorProblem, standby } = vm;
   const logKind = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
   // With these reasons, something that the VM needs is missing. The notice is then a warning in any phase.
   const isPartMissing = ['DeviceMissing', 'KeysPending', 'VolumesDiffer'].includes(status.reason);
@@ -130,7 +138,7 @@ function stateNotices(vm: VmView): View {
         hasLog && link(`/vms/${name}?tab=logs&log=${logKind}`, `Read the ${logKind} log`),
       ),
     vm.pending && h(Pending, { vm }),
-    movingTo && notice('busy', `It moves to ${movingTo}`, moveText(vm), moveMeter(vm)),
+    activityNotices(vm),
     moveFailure && notice('warn', 'Its last move failed', moveFailure.message),
     overQuota && notice('warn', 'It exceeds a quota', overQuota),
     mirrorProblem && notice('warn', 'Its mirror is degraded', prose(mirrorProblem)),
@@ -177,6 +185,7 @@ function Overview({ vm }: { vm: VmView }): View {
           Replica: replicaState(vm.replicas),
           Countdown: countdownText(vm),
           Standby: vm.standby && (vm.standby.warning === null ? standbyText(vm.standby) : 'no host is ready'),
+          Busy: vm.activities?.map(({ message }) => `it ${message}`).join('; '),
           ...Object.fromEntries(moveFields(vm)),
           'Recent restarts': status.startedAgain,
           'Last start': status.skipped && skippedText(status.skipped),
