@@ -19,6 +19,7 @@ const TESTS = [
   'packages/agent/src/access/permissions.test.ts',
   'packages/cli/src/commands/collection/flake/options.test.ts',
   'packages/cli/src/program.test.ts',
+  'tests/architecture/activities-page.test.ts',
   'tests/bench/page.test.ts',
   'tests/monitoring/shipped.test.ts',
 ];
