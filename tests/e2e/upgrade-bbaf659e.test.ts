@@ -10,7 +10,7 @@ import t, { type Test } from 'tap';
 import { isRefused } from '../compatibility/old-directory.ts';
 import { ok, SLOW_MS } from './backup-tools.ts';
 import { Cluster, type Host, N3XCTL, N3XD, n3xd, outputOf, run, until } from './cluster.ts';
-import { commandOf, processesIn } from './processes.ts';
+import { commandOf, isFrozen, processesIn } from './processes.ts';
 import { ReleasedBuild } from './released.ts';
 
 t.setTimeout(3 * SLOW_MS);
@@ -84,6 +84,9 @@ await t.test('three servers that were killed at different indexes', async (t) =>
   await Promise.all([second.kill('SIGKILL'), best.kill('SIGKILL')]);
 
   for (const host of cluster.hosts) await isRefused(t, host);
+  await until('the old watchdogs have frozen the VMs that may fail over', SLOW_MS, async () => {
+    return (await Promise.all(guests.map(isFrozen))).filter(Boolean).length === 3;
+  });
   t.match(await recover(first), { code: 1, stderr: /do not answer, and may have newer data/ }, 'it needs the reports');
   const reports = cluster.hosts.map(({ name }) => file(`${name}.json`));
   const inspect = async (host: Host): Promise<RecoveryReport> =>
@@ -124,6 +127,7 @@ await t.test('three servers that were killed at different indexes', async (t) =>
     const views = await Promise.all(vms.map((name) => best.vm(name)));
     return views.every(({ phase }) => phase === 'running');
   });
+  await until('no guest is frozen', SLOW_MS, async () => !(await Promise.all(guests.map(isFrozen))).includes(true));
   t.same(await guestsIn(cluster), guests, 'the guests have their processes');
   t.same(await volumes(), volumesBefore);
 });

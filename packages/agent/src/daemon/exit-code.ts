@@ -1,7 +1,7 @@
 /** Exit codes of n3xd. Its systemd unit restarts it after every code except `EXIT_CONFIG`. */
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 
-/** Exit code for a wrong command line or configuration. A restart would not help. */
+/** Exit code for a wrong command line or configuration, or data of another version. A restart would not help. */
 export const EXIT_CONFIG = 2;
 
 /** The exit code of a command that failed. */

@@ -47,7 +47,7 @@ class Follower {
   readonly #data: DataDirectory;
   readonly transport: Libp2pTransport;
   readonly #consensus: Consensus;
-  /** What the leader has last said to be committed. */
+  /** What the newest leader had committed when it first sent entries. */
   #leader: { readonly term: number; readonly commit: LogIndex } | undefined;
   #hasEnded = false;
 
@@ -108,7 +108,7 @@ class Follower {
     const raft = message.type === 'raft' ? message.message : undefined;
     // A leader that hands over its role asks for a campaign.
     if (raft?.type === 'MsgTimeoutNow') return;
-    if (raft?.type === 'MsgApp') this.#leader = raft;
+    if (raft?.type === 'MsgApp' && raft.term > (this.#leader?.term ?? 0)) this.#leader = raft;
     if (raft === undefined || (raft.type === 'MsgApp' && raft.entries.length > 0)) this.#silence.refresh();
     this.#consensus.receive(from, message);
     this.#flush();

@@ -125,14 +125,13 @@ function discardedText(discarded: readonly Discarded[]): string {
     .join('');
 }
 
-function lossText(assessment: Assessment, isUpgrade: boolean): string {
+function lossText(assessment: Assessment): string {
   const { mayBeLost, missingVoters, voters, best } = assessment;
   const nameOf = (id: number): string => best.hosts.find((host) => host.id === id)?.name ?? `host ${id}`;
   const names = list(missingVoters.map(nameOf));
   if (!mayBeLost) {
-    const hint = isUpgrade ? '' : ' (You may not need recovery: start n3xd on all of them first.)';
     return missingVoters.length === 0
-      ? `LOST   Nothing: there is a report from every voter.${hint}\n`
+      ? 'LOST   Nothing: there is a report from every voter. (Unless n3xd has refused their data as old, you may not need recovery: start it on all of them first.)\n'
       : `LOST   Nothing that was acknowledged: the missing voters (${names}) are ${missingVoters.length} of ${voters.length}, too few to commit anything alone.\n`;
   }
   return (
@@ -142,16 +141,11 @@ function lossText(assessment: Assessment, isUpgrade: boolean): string {
 }
 
 /** The comparison of survivors. `ownHostId` is the id of the host that prints it, if that is one of them. */
-export function assessmentText(
-  assessment: Assessment,
-  ownHostId: number | undefined,
-  nowMs: number,
-  isUpgrade = false,
-): string {
+export function assessmentText(assessment: Assessment, ownHostId: number | undefined, nowMs: number): string {
   const warnings = assessment.warnings.map((warning) => `WARNING  ${warning}\n`).join('');
   return (
     `Cluster ${assessment.clusterName} (${assessment.clusterId})\n\n${rankingTable(assessment, ownHostId, nowMs)}\n` +
-    `${whyText(assessment)}\n${keptText(assessment)}${discardedText(assessment.discarded)}${lossText(assessment, isUpgrade)}${warnings}`
+    `${whyText(assessment)}\n${keptText(assessment)}${discardedText(assessment.discarded)}${lossText(assessment)}${warnings}`
   );
 }
 

@@ -57,7 +57,7 @@ export async function recover(options: RecoverOptions, console: Console): Promis
       console.stdout.write(upgraded);
       return assessment.clusterId;
     }
-    console.stdout.write(assessmentText(assessment, member.membership.hostId, nowMs, isUpgrade));
+    console.stdout.write(assessmentText(assessment, member.membership.hostId, nowMs));
     refuseIfNotBest(assessment, member);
     if (options.althoughAlive !== true) await refuseIfAlive(assessment, member);
     console.stdout.write(intentText(assessment, options.dataDir));
