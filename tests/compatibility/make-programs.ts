@@ -2,7 +2,7 @@
  * Writes `programs.tgz` into the folder of a released commit. It has n3xd and n3xctl of that commit, each with its npm
  * packages, so that tests can run them without a network and without Git's history:
  *
- *     node tests/compatibility/make-programs.ts 66b8f75
+ *     node tests/compatibility/make-programs.ts 5c191af5
  *
  * This needs the commit in the history, and a network for the packages of its lockfile.
  */

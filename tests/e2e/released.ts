@@ -9,7 +9,7 @@ import { Session } from './session.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/** A released build whose programs are kept. */
+/** A released build. Only the last two have their programs here: `make-programs.ts` makes those of the others. */
 export type Release = '66b8f75' | 'b6bebde5' | 'e5356626' | 'bbaf659e' | '5c191af5';
 
 /** The release whose clusters upgrade host by host. The data directories of older ones need `n3xd recover`. */
