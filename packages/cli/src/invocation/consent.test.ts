@@ -36,7 +36,10 @@ t.test('a harm needs a typed yes at a terminal, and --yes elsewhere', async (t) 
   };
   const accepted = () => api.seen('scaleSet').filter(({ accept }) => accept.length > 0).length;
   const refused = await run(line);
-  t.match(refused.stderr, /^n3xctl: nothing was changed: VolumesDeleted happens\nhint: .* add --yes\n$/);
+  t.match(
+    refused.stderr,
+    /^n3xctl: nothing was changed, because this would follow: VolumesDeleted happens\nhint: .* add --yes\n$/,
+  );
   t.not(refused.code, 0);
   t.match(JSON.parse((await run(`${line} -o json`)).stderr).error.details.consequences, [{ code: /^VolumesDeleted$/ }]);
   t.match(await answering('no\n'), { code: 2, stderr: /If you continue:\n {2}VolumesDeleted happens\n/ });
@@ -68,7 +71,7 @@ t.test('a flag that replaces a list drops no secret in silence', async (t) => {
   const { api, run } = await start(t);
   t.match(
     (await run('vm update web --secret a --secret c')).stderr,
-    /nothing was changed: web loses b from its secrets/,
+    /nothing was changed, because this would follow: web loses b from its secrets/,
   );
   t.equal(api.seen('updateVm').length, 0);
   for (const flags of ['--secret c --yes', '--secret none', '--remove-secret b', '--secret a --secret b --secret c'])

@@ -52,7 +52,7 @@ export async function agreeToHarms(context: Context, harms: readonly Consequence
   const consequences = harms.filter(({ message }) => !context.agreed.has(message));
   if (consequences.length === 0 || context.options.yes === true) return;
   if (context.terminal.stdin.isTTY !== true) {
-    const message = printable(`nothing was changed: ${consequencesText(consequences)}`);
+    const message = printable(`nothing was changed, because this would follow: ${consequencesText(consequences)}`);
     throw new CommandFailure(ERROR_CODES.refused, message, { hint: WITHOUT_TERMINAL, details: { consequences } });
   }
   const lines = consequences.map(({ message }) => `  ${printable(message)}`);

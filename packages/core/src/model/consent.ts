@@ -89,9 +89,13 @@ export function consequencesText(consequences: readonly Consequence[]): string {
  */
 export function consentRefusal(consequences: readonly Consequence[], version: string): N3xError {
   const wayOut = `To accept that, use accept=${codesOf(consequences).join(',')} in the API, or --yes in n3xctl. n3xctl 0.5.0 cannot accept it: upgrade it to the build of this n3xd, ${version}`;
-  return new N3xError(ERROR_CODES.refused, `nothing was changed: ${consequencesText(consequences)}. ${wayOut}`, {
-    details: { consequences: consequences.map(({ code, message }) => ({ code, message })) },
-  });
+  return new N3xError(
+    ERROR_CODES.refused,
+    `nothing was changed, because this would follow: ${consequencesText(consequences)}. ${wayOut}`,
+    {
+      details: { consequences: consequences.map(({ code, message }) => ({ code, message })) },
+    },
+  );
 }
 
 function consequencesAt(holder: unknown): Consequence[] {
