@@ -42,7 +42,7 @@ await t.test('each build joins through the other', async (t) => {
   await ok(old, 'cluster init');
   await ok(fresh, `cluster join ${await old.token()}`);
   await ok(late, `cluster join ${await tokenOnlyOf(fresh)}`);
-  t.match(await old.log(), /join.refused.*N3X_INVALID.*join.accepted/s);
+  t.match(await old.log(), /allowsTmpfs.*join.refused.*join.accepted/s, 'the second request passes');
   t.match(await fresh.log(), /join.accepted/);
   await until('all are members', SLOW_MS, async () =>
     (await old.hosts()).every(({ membership }) => membership !== 'joining'),
@@ -66,7 +66,9 @@ await t.test('a host of an earlier release does not join, nor does this build jo
 });
 
 await t.test('a volume is copied to the other build, and back', async (t) => {
-  await ok(old, `vm create db --memory 96M --no-ssh --ready process --volume data:16M:/data --host ${old.name} --wait`);
+  for (const { name } of [fresh, late]) await ok(old, `host cordon ${name}`);
+  await ok(old, 'vm create db --memory 96M --no-ssh --ready process --volume data:16M:/data --wait');
+  for (const { name } of [fresh, late]) await ok(old, `host uncordon ${name}`);
   await ok(old, 'vm stop db --force --wait');
   const [{ uid = '' } = {}] = await items<{ uid?: string }>(old, 'volume list');
   for (const [from, to] of [

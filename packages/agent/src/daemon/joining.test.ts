@@ -3,6 +3,7 @@ import { there } from '@n3x/core/machine/mirror/test-cluster';
 import { SampleCluster, sampleFacts, sampleSettings } from '@n3x/core/machine/sample';
 import { Transaction } from '@n3x/core/machine/state/transaction';
 import t from 'tap';
+import { N3X_VERSION } from '../base/version.ts';
 import type { JoinRequest } from '../transport/join-messages.ts';
 import { acceptJoin } from './joining.ts';
 
@@ -63,7 +64,7 @@ t.test("a host without the cluster's format gets one line, and nothing is propos
   ] as const) {
     await t.rejects(acceptJoin(shell, { ...request, facts: sampleFacts({ commandFormats: [low, high] }) }, 'peer-1'), {
       code: 'N3X_VERSION',
-      message: `the cluster uses command format 9, but the host reads formats ${low} to ${high}: install the cluster’s n3x version on it`,
+      message: `the host runs n3x 0.1.0 with command formats ${low} to ${high}, but the cluster uses format 9: install n3x ${N3X_VERSION} on it, like this member`,
     });
   }
 });
