@@ -9,10 +9,6 @@ export const OWN_DATA_MUTATIONS: readonly Mutation[] = [
     find: 'return vm.spec.disposable === true ? [] : placesOf(vm)',
     replace: "return vm.spec.disposable === true || vm.spec.source.kind === 'inline' ? [] : placesOf(vm)",
   }),
-  bug('unknown-is-no-data', 'a VM with unknown places may leave its host', OWN, {
-    find: "if (place.obstacle === 'scratch' || (place.readOnly",
-    replace: "if (place.type === 'unknown' || place.obstacle === 'scratch' || (place.readOnly",
-  }),
   bug('start-before-places', 'a host starts a build before the log has its places', OWN, {
     find: '!placesAreKnown(vm, observed)',
     replace: 'false',
