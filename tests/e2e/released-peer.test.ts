@@ -146,6 +146,6 @@ await t.test('what the release does not know gets one line with both versions, a
 await t.test("the release's n3xctl learns why it cannot give consent", async (t) => {
   const { code, stderr } = await released.ctl(fresh, ['vm', 'release', 'db', '--yes']);
   t.not(code, 0);
-  t.match(stderr, /nothing was changed: .* n3xctl 0\.5\.0 cannot accept it: upgrade it to the build of this n3xd/);
+  t.match(stderr, /nothing was changed.* n3xctl 0\.5\.0 cannot accept it: upgrade it to the build of this n3xd/);
   t.equal((await old.vm('db')).name, 'db');
 });
