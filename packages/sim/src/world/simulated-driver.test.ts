@@ -66,3 +66,14 @@ t.test('what is seen of an action comes before its end; a failure changes nothin
   t.match(told.done, [[1, { ok: false, reason: 'BuildFailed', retriable: true }]]);
   t.same(told.vms, []);
 });
+
+t.test('the slow build of a dead daemon does not replace that of the next one', async (t) => {
+  const { time, driver, told, attach } = makeHost();
+  const over = driver.trouble('slow-driver');
+  attach().perform(1, { type: 'build', vm });
+  driver.detach('process');
+  over();
+  attach().perform(1, { type: 'build', vm: { ...vm, generation: 2 } });
+  time.run(600_000, () => undefined);
+  t.equal(told.vms[0]?.managed?.builtGeneration, 2);
+});

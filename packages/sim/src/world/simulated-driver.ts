@@ -65,6 +65,8 @@ export class SimulatedDriver {
   readonly #vms = new Map<string, MicroVm>();
   /** Tokens of the builds that the current daemon has begun. */
   readonly #builds = new Set<number>();
+  /** The last daemon that has begun a build, by the name of the VM. */
+  readonly #lastBuilders = new Map<string, number>();
   /** True time until which an action hangs, by the name of its VM. */
   readonly #hangsUntilMs = new Map<string, number>();
   #profile: DriverProfile;
@@ -447,15 +449,17 @@ export class SimulatedDriver {
     const fails = hangs || this.#chance(this.#profile.failPermille) || this.#troubles.includes('failing-driver');
     const powerCutsAtStart = this.#powerCuts;
     const startsBefore = action.type === 'start' ? this.#vms.get(action.vm.name)?.starts : undefined;
-    if (action.type === 'build') this.#builds.add(token);
+    if (action.type === 'build') {
+      this.#builds.add(token);
+      this.#lastBuilders.set(action.vm.name, incarnation);
+    }
     if (hangs)
       this.#hangsUntilMs.set('vm' in action ? action.vm.name : action.name, this.#time.nowMs + this.#profile.hangMs);
     const usualMs = this.#slowed(this.#drawBetween(durationOf(this.#profile, action)));
     this.#time.after(hangs ? this.#profile.hangMs : usualMs, () => {
       // Drop the action after a power cut, and drop a start while the machine shuts down.
       if (powerCutsAtStart !== this.#powerCuts || (this.#isShuttingDown && action.type === 'start')) return;
-      // A cancelled build has already had its answer.
-      if (action.type === 'build' && incarnation === this.#incarnation && !this.#builds.delete(token)) return;
+      if (action.type === 'build' && this.#isDropped(incarnation, token, action.vm.name)) return;
       // A start that an earlier daemon began is not repeated if a later daemon has started the VM meanwhile.
       const isAlreadyStarted = action.type === 'start' && this.#vms.get(action.vm.name)?.starts !== startsBefore;
       const outcome: DriverOutcome = fails
@@ -466,6 +470,16 @@ export class SimulatedDriver {
       if (outcome.ok) this.#report();
       if (incarnation === this.#incarnation) this.#listener?.done(token, outcome);
     });
+  }
+
+  /**
+   * Ends a build whose time is over, and returns whether it has no effect. A cancelled one has had its answer. And n3xd
+   * itself installs what Nix has built, so the build of an earlier daemon never replaces that of a later one.
+   */
+  #isDropped(incarnation: number, token: number, name: string): boolean {
+    return incarnation === this.#incarnation
+      ? !this.#builds.delete(token)
+      : this.#lastBuilders.get(name) !== incarnation;
   }
 
   /** Ends a build immediately, without a result. */
