@@ -55,11 +55,19 @@ export function withMissingDevice(found: ObservedVm | undefined, step: Step): St
   return { ...step, seen: { phase: 'running', reason: DEVICE_MISSING, message: found.lacks } };
 }
 
+/** Whether a process may have been started with the device of a former claim. */
+function mayHold({ process, managed, bootedRunner, currentRunner }: ObservedVm, { generation }: FormerClaim): boolean {
+  if (process === undefined || (managed?.startedGeneration ?? 0) > generation) return false;
+  // A runner names its devices. So a guest that still boots the same one after an update was undone has never had it.
+  const runsLaterBuild = (managed?.builtGeneration ?? 0) > generation && bootedRunner === currentRunner;
+  return bootedRunner === undefined || !runsLaterBuild;
+}
+
 /** Whether the former holder no longer uses the device, and no rollback will need it. */
 function hasLetGo({ state, hostId, observed, inFlight, backoff }: Turn, name: string, claim: FormerClaim): boolean {
   if (inFlight.has(claim.vm) || backoff.stale(claim.vm)) return false;
   const found = observed.find(({ managed }) => managed?.uid === claim.uid);
-  if (found?.process !== undefined && (found.managed?.startedGeneration ?? 0) <= claim.generation) return false;
+  if (found !== undefined && mayHold(found, claim)) return false;
   // A failed update rolls back to the build with the device. So wait for the update's verdict, unless a VM already has
   // the device again.
   const vm = state.vm(claim.vm);

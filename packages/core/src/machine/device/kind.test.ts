@@ -75,6 +75,21 @@ t.test('an update keeps the claim while the old process lives, and for a rollbac
   t.equal(said(lab.assign('b')), 'ok');
 });
 
+t.test('a guest that has kept its runner through two updates never had the device between them', async (t) => {
+  const lab = new DeviceCluster();
+  lab.update('a', {});
+  lab.apply({ type: 'vmSetPower', name: 'a', power: 'stopped' });
+  const managed = { uid: 'uid-a', epoch: 1, builtGeneration: 2, restarts: 0, startedGeneration: 1 };
+  const guest = { name: 'a', ready: true, managed, process: { pid: 1, startedAtMs: 0 }, bootedRunner: 'first' };
+  const released = (currentRunner: string) => {
+    const observed = [{ ...guest, currentRunner }];
+    const turn = { state: lab.state, hostId: 1, observed, inFlight: new Map(), backoff: { stale: () => false } };
+    return deviceReleases(turn).map(({ name }) => name);
+  };
+  t.same(released('second'), []);
+  t.same(released('first'), ['gpu']);
+});
+
 t.test('after a failover, only the frozen VM can have its device', async (t) => {
   const lab = new DeviceCluster();
   lab.create('b', using());
