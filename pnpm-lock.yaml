@@ -34,9 +34,6 @@ importers:
       '@n3x/sim':
         specifier: '*'
         version: link:packages/sim
-      '@scure/base':
-        specifier: ^2.4.0
-        version: 2.4.0
       '@types/aws4':
         specifier: ^1.11.6
         version: 1.11.6
@@ -76,9 +73,6 @@ importers:
       playwright-core:
         specifier: ^1.60.0
         version: 1.66.1
-      prom-client:
-        specifier: ^15.1.3
-        version: 15.1.3
       smol-toml:
         specifier: ^1.9.1
         version: 1.9.1
