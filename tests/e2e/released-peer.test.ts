@@ -81,6 +81,9 @@ await t.test('a volume is copied to the other build, and back', async (t) => {
     }
     const written = await digestsOf(from, 'db');
     await ok(old, `vm migrate db --to ${to.name} --wait`);
+    // The host puts the copy in the place of the volume only after the log has recorded the move.
+    const copy = join(to.stateDirectory, '.volumes', `.${uid}.copy`);
+    await until(`${to.name} has accepted its copy`, SLOW_MS, async () => !existsSync(copy));
     t.same(await digestsOf(to, 'db'), written, to.name);
   }
 });
