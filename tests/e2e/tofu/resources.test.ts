@@ -51,6 +51,8 @@ await t.test('a value out of range gives one line, and changes nothing', async (
 
 await t.test('an update replaces only the image', async (t) => {
   tofu.env['TF_VAR_n'] = '2';
+  // The schedule loses its `test_days`.
+  await tofu.write('override.tf', 'resource "n3x_backup_schedule" "it" {\n accept = ["BackupChecksEnd"]\n}\n');
   t.match(await tofu.ok('apply'), /2\.img" # forces replacement.*1 added, 7 changed, 1 destroyed/s);
   t.match(await host.vm('shop.db'), { spec: { memoryMib: 256 }, volumes: [{ sizeMib: 16 }] });
   t.match(await ctl('secret get shop.password'), `${PASSWORD}-2`);
@@ -58,6 +60,7 @@ await t.test('an update replaces only the image', async (t) => {
 });
 
 await t.test('changes by hand are shown, and taken back', async (t) => {
+  await tofu.write('override.tf', '');
   const before = await ctl('export');
   await ctl('project set shop vms=7');
   await ctl('network set lan --dns 10.77.0.9');
