@@ -164,7 +164,7 @@ t.test('--drain goes on if only VMs are left that their settings keep there', as
   world.vms = [
     makeVm({ name: 'db', hostName: 'n2', failover: 'stay', spec: { ...movable, failover: 'stay' } }),
     makeVm({ name: 'pin', hostName: 'n2', spec: { ...movable, placement: { ...spec.placement, host: 'n2' } } }),
-    makeVm({ name: 'own', hostName: 'n2', failover: 'stay' }),
+    makeVm({ name: 'own', hostName: 'n2', failover: 'stay', dataPlaces: [{ type: 'image', path: 'var.img' }] }),
   ];
   t.match(await ctl('host reboot n2 --drain'), { code: 0, stdout: /and undrained/, stderr: /for n2: db, pin, own\n$/ });
   world.vms.push(makeVm({ name: 'big', hostName: 'n2', spec: movable }));
