@@ -24,6 +24,7 @@ export async function upgrades(t: Test, host: Host): Promise<void> {
   await isRefused(t, host);
   const before = await hashesOf(host.stateDirectory);
   t.match(await n3xd(['recover', '--config', host.config]), { code: 0, stdout: /is upgraded, with its whole log/ });
+  t.match(await n3xd(['recover', '--config', host.config]), { code: 1, stderr: /needs no further upgrade/ });
   t.same(await hashesOf(host.stateDirectory), before, 'VMs and volumes are as they were');
 }
 

@@ -15,13 +15,6 @@ const START_TEXT = '\nNext:\n  1. systemctl start n3xd, then n3xctl cluster stat
 const WITH_REPORTS =
   'stop n3xd on all hosts, run "n3xd recover inspect --output HOST.json" on each other one, and pass those files to this command';
 
-/** Whether no other host has had a vote since the applied state, so that this host's log is the cluster's. */
-export function isOnlyVoter({ membership, replayed }: StoppedMember): boolean {
-  return replayed.confStates.every(({ voters, votersOutgoing }) =>
-    [...voters, ...votersOutgoing].every((id) => id === membership.hostId),
-  );
-}
-
 /** Stores the only voter's state after its whole log, beside the old database. Returns the text for the user. */
 export async function upgradeInPlace({ data, membership, replayed, report }: StoppedMember): Promise<string> {
   const { state, confStates } = replayed;

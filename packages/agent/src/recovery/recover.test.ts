@@ -128,6 +128,30 @@ t.test('each refusal is one line and changes nothing', async (t) => {
   await refused(go(bare, []), 'N3X_NOT_INITIALISED', /nothing to recover/);
 });
 
+t.test('a second run makes no further cluster', async (t) => {
+  const path = await scratch(t);
+  const dataDir = join(path, 'a');
+  await makeMember(dataDir, 1, [1]);
+  const reports = [await reportOf(dataDir, join(path, 'a.json'))];
+  const clusterId = await recover({ dataDir, reports, ...AGREED }, testConsole());
+  const again = () => recover({ dataDir, reports, yes: true, clusterId }, testConsole());
+  await t.rejects(again(), { code: 'N3X_REFUSED', message: /needs no further upgrade or recovery: start n3xd$/ });
+  t.equal((await inspect(dataDir)).identity.cluster?.clusterId, clusterId);
+
+  const { data, membership, replayed } = await openStoppedMember(dataDir, 0);
+  const { index, term } = replayed.last;
+  await data.store.writeNow({ entries: [{ type: 'normal', index: index + 1, term, data: new Uint8Array() }] });
+  await data.close();
+  const console = testConsole('\n');
+  await t.rejects(recover({ dataDir, reports: [] }, console), { code: 'N3X_REFUSED' });
+  t.match(console.printed(), /stop here and start n3xd\.\n.*Type the name/s, 'once n3xd has run, it warns and asks');
+
+  const waiting = await openStoppedMember(dataDir, 0);
+  await waiting.data.changeCluster(membership);
+  await waiting.data.close();
+  await t.rejects(again(), { code: 'N3X_REFUSED', message: /start n3xd, and run "n3xctl cluster join TOKEN"/ });
+});
+
 t.test('plan compares only reports; recover prefers the disk of this host to its report', async (t) => {
   const path = await scratch(t);
   const a = join(path, 'a');

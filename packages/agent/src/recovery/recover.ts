@@ -13,11 +13,16 @@ import { assessmentText, intentText, nextStepsText } from './assessment-text.ts'
 import { type ConsentFlags, type Console, requireCluster, requireConsent } from './consent.ts';
 import { readReport } from './report-file.ts';
 import { lostSecretsText } from './secrets.ts';
-import { openStoppedMember, type StoppedMember } from './stopped-host.ts';
+import { isOnlyVoter, openStoppedMember, type StoppedMember } from './stopped-host.ts';
 
 const REVOCATIONS_TEXT = `
 Warning: the lost end of the log may have revoked keys or grants, disabled users, or removed a compromised host.
 Those keys and rights work again. Check n3xctl key list, user list and host list, and repeat what is missing.
+`;
+
+const NEEDLESS_TEXT = `
+You probably do not need this: the data needs no upgrade, and this host is the only voter, so it has a quorum.
+To keep the cluster as it is, stop here and start n3xd.
 `;
 
 /** Time in ms that the other hosts get to join after an upgrade, before their VMs fail over. */
@@ -50,8 +55,9 @@ export async function recover(options: RecoverOptions, console: Console): Promis
   const nowMs = Date.now();
   const member = await openStoppedMember(options.dataDir, nowMs);
   try {
-    const assessment = await compareReports(options.reports, member.report);
     const isUpgrade = await isOld(member.data);
+    if (!isUpgrade) refuseIfDone(member);
+    const assessment = await compareReports(options.reports, member.report);
     const upgraded = isUpgrade ? await upgradeWithoutRecovery(member, assessment, options) : undefined;
     if (upgraded !== undefined) {
       console.stdout.write(upgraded);
@@ -62,6 +68,7 @@ export async function recover(options: RecoverOptions, console: Console): Promis
     if (options.althoughAlive !== true) await refuseIfAlive(assessment, member);
     console.stdout.write(intentText(assessment, options.dataDir));
     console.stdout.write(lostSecretsText(member.replayed.state, member.membership.hostId));
+    if (isOnlyVoter(member)) console.stdout.write(NEEDLESS_TEXT);
     await requireConsent(console, options, {
       kind: 'cluster',
       name: assessment.clusterName,
@@ -84,11 +91,25 @@ async function upgradeWithoutRecovery(
 ): Promise<string | undefined> {
   requireCluster(options, assessment.clusterId);
   // Loaded on demand because it pulls in the whole network stack.
-  const { followOthers, isOnlyVoter, refuseIfIncomplete, upgradeInPlace } = await import('./old-directory.ts');
+  const { followOthers, refuseIfIncomplete, upgradeInPlace } = await import('./old-directory.ts');
   if (isOnlyVoter(member)) return await upgradeInPlace(member);
   const followed = options.althoughAlive === true ? undefined : await followOthers(member);
   if (followed === undefined && options.althoughMissing !== true) refuseIfIncomplete(assessment);
   return followed;
+}
+
+/** Refuses a database that is as an upgrade or a recovery has left it. A second run would make yet another cluster. */
+function refuseIfDone(member: StoppedMember): void {
+  if (member.data.stored.entries.length > 0 || !isOnlyVoter(member)) return;
+  const join =
+    member.replayed.state.cluster === undefined
+      ? ', and run "n3xctl cluster join TOKEN" if its cluster was recovered'
+      : '';
+  throw new N3xError(
+    ERROR_CODES.refused,
+    `nothing was changed: ${member.data.path} needs no further upgrade or recovery: start n3xd${join}`,
+    { details: { why: 'done' } },
+  );
 }
 
 function refuseIfNotBest({ best }: Assessment, { membership, report }: StoppedMember): void {

@@ -50,6 +50,13 @@ export interface StoppedMember {
   readonly report: RecoveryReport;
 }
 
+/** Whether no other host has had a vote since the applied state, so that this host's log is the cluster's. */
+export function isOnlyVoter({ membership, replayed }: StoppedMember): boolean {
+  return replayed.confStates.every(({ voters, votersOutgoing }) =>
+    [...voters, ...votersOutgoing].every((id) => id === membership.hostId),
+  );
+}
+
 /**
  * Opens the data directory of a member and reads all of it. The caller closes `data`. Throws `N3X_CONFIG` when there is
  * no data directory or n3xd is running, `N3X_NOT_INITIALISED` when the host is in no cluster, `N3X_CORRUPT` when the
