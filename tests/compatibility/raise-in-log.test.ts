@@ -1,6 +1,7 @@
 /** Directories that 0.5.0 leaves around the entry that raises the format to 8. Its applied records lag behind its log. */
 import { readFileSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { openMigrated } from '@n3x/agent/migrations/data-directory';
@@ -91,6 +92,18 @@ t.test('a raise that may not be committed counts only for a recovery', async (t)
   const data = await openDataDirectory(path, OPTIONS);
   t.equal((await replayAnyLog(data.stored, 0)).state.hash(), lastHash);
   await data.close();
+});
+
+t.test('without a place for the copy of an old database, the error names the way out', async (t) => {
+  const path = await directory(t, { format: 3, commit: raise.index });
+  const before = await hashesOf(path);
+  const usual = tmpdir();
+  t.teardown(() => {
+    process.env['TMPDIR'] = usual;
+  });
+  process.env['TMPDIR'] = join(path, 'absent');
+  await t.rejects(openMigrated(path, OPTIONS), { code: 'N3X_STORAGE', message: /set TMPDIR/ });
+  t.same(await hashesOf(path), before);
 });
 
 t.test('a directory of the oldest layout opens if it has no cluster, no state, or a state at the floor', async (t) => {

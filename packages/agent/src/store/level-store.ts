@@ -87,7 +87,8 @@ export async function readStore(directory: string): Promise<StoredState> {
     stack.defer(() => rm(copy, { recursive: true }));
     for (const name of await namesIn(directory)) await copyFile(join(directory, name), join(copy, name));
   } catch (cause) {
-    throw new N3xError('N3X_STORAGE', `cannot copy ${directory} to ${tmpdir()}, to read it`, { cause });
+    const message = `cannot copy ${directory} to ${tmpdir()}, to read it (set TMPDIR to a writable directory with room)`;
+    throw new N3xError('N3X_STORAGE', message, { cause });
   }
   const store = await openFiles(copy, directory, { onStored: () => undefined });
   stack.defer(() => store.close());
