@@ -1,9 +1,11 @@
 import { generateKeyPairSync } from 'node:crypto';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { anchorCertificate, serverCertificate } from '@n3x/serve/certificate';
 import t, { type Test } from 'tap';
 import { eventually } from '../../api/remote/test-remote.ts';
@@ -104,6 +106,28 @@ t.test('closing gives a silent collector up', async (t) => {
   await eventually(() => collector.requests.length === 1);
   await exporter.close();
   t.same(counts, { sent: 0, dropped: 9 });
+});
+
+t.test('the library opens no socket for a retry after closing', async (t) => {
+  const { collector, exporter, add } = await start(t, { closeMs: 200 });
+  collector.answer = (response) => response.writeHead(503, { 'retry-after': '1' }).end();
+  add(1);
+  await eventually(() => collector.requests.length > 0);
+  await exporter.close();
+  let sockets = 0;
+  const count = () => sockets++;
+  subscribe('net.client.socket', count);
+  await sleep(1500);
+  unsubscribe('net.client.socket', count);
+  t.equal(sockets, 0);
+});
+
+t.test('the warning about a busy collector says so', async (t) => {
+  const { collector, warnings, add } = await start(t);
+  collector.answer = (response) => response.writeHead(429, { 'retry-after': '60' }).end();
+  add(1);
+  await eventually(() => warnings.length > 0);
+  t.match(warnings[0], 'the collector or its proxy is busy or down');
 });
 
 t.test('headers come from a file, and go only to a trusted collector', async (t) => {

@@ -91,7 +91,11 @@ export async function sendBatch(
   const delegate = createOtlpHttpExportDelegate(
     {
       url: endpoint,
-      headers: async () => headers,
+      // The library asks before each attempt, also after `signal`. A socket that begins aborted would crash Node 20.
+      async headers() {
+        signal.throwIfAborted();
+        return headers;
+      },
       agentFactory: httpAgentFactoryFromOptions(connection),
       timeoutMillis: timeoutMs,
       concurrencyLimit: 1,
@@ -118,7 +122,9 @@ export async function sendBatch(
     );
   });
   if (error === undefined) return { status: 200, rejected: rejected > 0 ? Math.min(rejected, spans.length) : 0 };
-  if (error instanceof OTLPExporterError && error.code !== undefined)
-    return { status: error.code, rejected: spans.length };
-  throw error;
+  if (!(error instanceof OTLPExporterError)) throw error;
+  // The library does not tell which of the statuses that it retries has come.
+  if (error.code === undefined)
+    throw new Error('the collector or its proxy is busy or down: it answered with status 429, 502, 503 or 504');
+  return { status: error.code, rejected: spans.length };
 }
