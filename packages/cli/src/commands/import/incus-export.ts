@@ -1,7 +1,7 @@
 /** Reads the file of `incus export` in one pass, and unpacks nothing to disk. The root disk follows the VM's other files. */
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { readTar, type TarEntry } from '@n3x/serve/tar';
+import { readTar, type TarDamage, type TarEntry } from '@n3x/serve/tar';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import type { ByteReader } from './byte-reader.ts';
 import { containerError, type ForeignVm, MIB } from './foreign-vm.ts';
@@ -23,21 +23,32 @@ export interface Packed {
   readonly disk: { readonly path: string; readonly bytes: number; readonly pieces: AsyncIterable<Uint8Array> };
 }
 
-function truncatedError(): UsageError {
-  return new UsageError('the export ends before the end of its disk: copy it again, or repeat `incus export`');
+/** The input has ended, but not where an archive ends. */
+class Truncated extends UsageError {}
+
+function damagedError(how: TarDamage): UsageError {
+  const wayOut = 'copy it again, or repeat `incus export`';
+  return how === 'truncated'
+    ? new Truncated(`the export ends before the end of its disk: ${wayOut}`)
+    : new UsageError(`the export has an invalid entry: ${wayOut}`);
 }
 
 async function nextEntry(entries: AsyncIterator<TarEntry, void>): Promise<TarEntry> {
   const next = await entries.next();
-  if (next.done === true) throw truncatedError();
+  if (next.done === true) throw damagedError('truncated');
   return next.value;
 }
 
 /** Yields the root disk's data, and then reads the archive to its end. Throws `UsageError` if the disk is truncated. */
 async function* diskPieces(disk: TarEntry, rest: AsyncIterable<TarEntry>): AsyncGenerator<Uint8Array> {
   yield* disk.content;
-  // Read to the end, so that the decompressor verifies its checksum.
-  for await (const _ of rest);
+  try {
+    // Read to the end, so that the decompressor verifies its checksum.
+    for await (const _ of rest);
+  } catch (error) {
+    // The disk is whole. `incus export VM /dev/stdout` writes a message after the archive.
+    if (!(error instanceof Truncated)) throw error;
+  }
 }
 
 /** Throws `UsageError` if index.yaml shows that the export is of a container or a volume, or uses optimised storage. */
@@ -55,7 +66,7 @@ export async function readExport(reader: ByteReader): Promise<{ vm: ForeignVm; p
   // qemu.nvram holds the UEFI variables. It may be a link to another file in the same directory.
   const nvram = join(VM_DIRECTORY, 'qemu.nvram');
   let variablesPath = nvram;
-  const entries = readTar(reader.pieces(), truncatedError);
+  const entries = readTar(reader.pieces(), damagedError);
   let entry = await nextEntry(entries);
   for (; entry.name !== `${VM_DIRECTORY}.img` || entry.type !== 'file'; entry = await nextEntry(entries)) {
     const { name, bytes, type } = entry;

@@ -222,7 +222,9 @@ t.test('an export gives its whole disk, or fails', async (t) => {
   const whole = incusExport(DISK, emptyVariables(4096), TPM);
   const diskOf = async (bytes: Buffer) => buffer((await read(bytes)).packed?.disk.pieces ?? Readable.from([]));
   for (const bytes of [whole, gzipSync(whole), zstdCompressSync(whole)]) t.ok(DISK.equals(await diskOf(bytes)));
+  t.ok(DISK.equals(await diskOf(Buffer.concat([whole, Buffer.from('Backup exported successfully!\n')]))));
   await t.rejects(diskOf(whole.subarray(0, -2048)), /ends before/);
+  await t.rejects(diskOf(Buffer.from(whole).fill('x', whole.length - 1024)), /invalid entry/);
   await t.rejects(diskOf(Buffer.concat([gzipSync(whole).subarray(0, -8), Buffer.alloc(8)])), /damaged/);
 });
 
