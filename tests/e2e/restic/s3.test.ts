@@ -23,7 +23,7 @@ t.test('a file is not removed with the wrong secret', async (t) => {
 
 t.test('a file is removed below a path with special characters', async (t) => {
   const { restic, target, path } = await openVault(t, server);
-  const folder = 'a+b c=ü(1)';
+  const folder = 'a+b c=ü(1)[2]';
   await mkdir(join(path, folder));
   for (const name of ['gone', 'kept']) await writeFile(join(path, folder, name), name);
   const settings = { ...target.settings, repository: `${target.settings.repository}/${folder}` };

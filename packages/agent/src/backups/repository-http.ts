@@ -73,8 +73,8 @@ export function restFiles(context: RepositoryContext): RepositoryFiles {
 /** The headers that sign a DELETE. */
 async function signedHeaders(url: URL, region: string, env: NodeJS.ProcessEnv): Promise<OutgoingHttpHeaders> {
   const { default: aws4 } = await import('aws4');
-  // aws4 would sign a plus as a space.
-  const path = url.pathname.replaceAll('+', '%2B');
+  // aws4 would sign a plus as a space, and would encode twice a path that has a bracket or a bar.
+  const path = url.pathname.replace(/[^\w/%]/g, (character) => encodeURIComponent(character));
   const { headers = {} } = aws4.sign(
     { method: 'DELETE', host: url.host, path, service: 's3', region },
     {
