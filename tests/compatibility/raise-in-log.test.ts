@@ -6,6 +6,8 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { openMigrated } from '@n3x/agent/migrations/data-directory';
 import { replayAnyLog } from '@n3x/agent/migrations/old-entries';
+import { recover } from '@n3x/agent/recovery/recover';
+import { testConsole } from '@n3x/agent/recovery/test-member';
 import { openDataDirectory } from '@n3x/agent/store/data-directory';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import type { Entry } from '@n3x/core/raft/types';
@@ -83,6 +85,17 @@ for (const [why, stored] of [
     t.match(await readFile(join(path, 'FORMAT'), 'utf8'), /^4 /);
   });
 }
+
+t.test('`n3xd recover` makes no new cluster from a host whose old n3xd has stopped at the raise', async (t) => {
+  const dataDir = await directory(t, { format: 3, commit: raise.index });
+  const console = testConsole();
+  const { clusterId } = MEMBERSHIP;
+  t.equal(await recover({ dataDir, reports: [], yes: true, clusterId }, console), clusterId);
+  t.match(console.printed(), /^Done\. This host has the new format of its cluster already\./);
+  const data = await openDataDirectory(dataDir, OPTIONS);
+  t.match([data.isMarked, data.stored.hardState], [true, { term: 1_000, vote: 2 }]);
+  await data.close();
+});
 
 t.test('a raise that may not be committed counts only for a recovery', async (t) => {
   const path = await directory(t, { format: 3, commit: raise.index - 1 });

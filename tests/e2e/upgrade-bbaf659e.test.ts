@@ -132,22 +132,29 @@ await t.test('three servers that were killed at different indexes', async (t) =>
   t.same(await volumes(), volumesBefore);
 });
 
-await t.test('one server with an agent keeps its cluster, and needs no token', async (t) => {
+await t.test('one server with agents keeps its cluster, and needs no token', async (t) => {
   const { cluster, released, old } = await oldCluster(t, 1);
   const server = cluster.host(0);
-  await cluster.addAgents(1, released.n3xd);
+  await cluster.addAgents(2, released.n3xd);
   const agent = cluster.host(1);
+  const running = cluster.host(2);
   const idAt = async (host: Host) => (await host.json<{ cluster: { id: string } }>(['cluster', 'status'])).cluster.id;
   const id = await idAt(server);
   await old(server, 'vm create last --no-start');
-  await Promise.all(cluster.hosts.map((host) => host.kill('SIGKILL')));
+  await Promise.all([server.kill('SIGKILL'), agent.kill('SIGKILL')]);
 
   t.match(await recover(server, '--cluster-id', '00000000'), { code: 2, stderr: /nothing was changed/ });
-  t.match(await recover(server), { code: 0, stdout: /On each of n2: n3xd recover/ });
+  t.match(await recover(server), { code: 0, stdout: /On each of n2, n3: n3xd recover/ });
   await startNew(server);
   t.match(await recover(agent), { code: 0, stdout: /has caught up/ });
   await startNew(agent);
+  // Its old n3xd stores the server's snapshot, and stops because it cannot read it.
+  await running.exited(SLOW_MS);
+  t.match(await recover(running), { code: 0, stdout: /has the new format of its cluster already/ });
+  await startNew(running);
   await isUpgraded(server);
-  t.equal(await idAt(agent), id);
-  t.equal((await agent.vm('last')).name, 'last');
+  for (const host of [agent, running]) {
+    t.equal(await idAt(host), id);
+    t.equal((await host.vm('last')).name, 'last');
+  }
 });

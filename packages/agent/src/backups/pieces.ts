@@ -1,7 +1,7 @@
 /**
- * Splits the images of volumes into the pieces of format 1, which exports have. A piece is a file with one range of data, named by
- * its offset and SHA-256. Long runs of zeros are left out. A `position` is a volume's place in the backup's list of
- * volumes.
+ * Splits the images of volumes into the pieces of format 1, which exports have. A piece is a file with one range of
+ * data, named by its offset and SHA-256. Long runs of zeros are left out. A `position` is a volume's place in the
+ * backup's list of volumes.
  */
 import { subtle } from 'node:crypto';
 import { z } from 'zod';

@@ -166,6 +166,9 @@ export function intentText(assessment: Assessment, dataDirectory: string): strin
   );
 }
 
+/** The step that follows the upgrade of a directory within its cluster. */
+export const START_TEXT = '\nNext:\n  1. systemctl start n3xd, then n3xctl cluster status\n';
+
 /** The steps that follow a recovery. After an upgrade, the other hosts have old directories too. */
 export function nextStepsText(assessment: Assessment, clusterId: string, isUpgrade: boolean): string {
   const { best, ranking, missing } = assessment;

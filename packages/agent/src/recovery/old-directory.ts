@@ -8,10 +8,10 @@ import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import type { Assessment } from '@n3x/core/recovery/compare';
 import { catchUp } from '../migrations/catch-up.ts';
 import type { ClusterMembership } from '../store/identity.ts';
+import { START_TEXT } from './assessment-text.ts';
 import { stillAlive } from './still-alive.ts';
 import { openStopped, type StoppedMember } from './stopped-host.ts';
 
-const START_TEXT = '\nNext:\n  1. systemctl start n3xd, then n3xctl cluster status\n';
 const WITH_REPORTS =
   'stop n3xd on all hosts, run "n3xd recover inspect --output HOST.json" on each other one, and pass those files to this command';
 

@@ -8,8 +8,8 @@ import { COMMAND_FORMATS } from '@n3x/core/machine/command';
 import { type Assessment, assess, isMoreAdvanced } from '@n3x/core/recovery/compare';
 import { renew } from '@n3x/core/recovery/renew';
 import type { RecoveryReport } from '@n3x/core/recovery/report';
-import { isOld } from '../migrations/data-directory.ts';
-import { assessmentText, intentText, nextStepsText } from './assessment-text.ts';
+import { isOld, reachFloor } from '../migrations/data-directory.ts';
+import { assessmentText, intentText, nextStepsText, START_TEXT } from './assessment-text.ts';
 import { type ConsentFlags, type Console, requireCluster, requireConsent } from './consent.ts';
 import { readReport } from './report-file.ts';
 import { lostSecretsText } from './secrets.ts';
@@ -58,7 +58,9 @@ export async function recover(options: RecoverOptions, console: Console): Promis
     const isUpgrade = await isOld(member.data);
     if (!isUpgrade) refuseIfDone(member);
     const assessment = await compareReports(options.reports, member.report);
-    const upgraded = isUpgrade ? await upgradeWithoutRecovery(member, assessment, options) : undefined;
+    const upgraded = isUpgrade
+      ? await upgradeWithoutRecovery(member, assessment, options)
+      : await finishUpgrade(member, options);
     if (upgraded !== undefined) {
       console.stdout.write(upgraded);
       return assessment.clusterId;
@@ -110,6 +112,20 @@ function refuseIfDone(member: StoppedMember): void {
     `nothing was changed: ${member.data.path} needs no further upgrade or recovery: start n3xd${join}`,
     { details: { why: 'done' } },
   );
+}
+
+/**
+ * An older n3xd stores the raise or a newer snapshot before it stops. Its user follows the steps for an old directory, and
+ * must not get a new cluster from them. Returns the text for the user, or undefined if a recovery is meant.
+ */
+async function finishUpgrade(
+  { data, membership }: StoppedMember,
+  options: RecoverOptions,
+): Promise<string | undefined> {
+  if (data.isMarked || options.reports.length > 0) return undefined;
+  requireCluster(options, membership.clusterId);
+  await reachFloor(data);
+  return `Done. This host has the new format of its cluster already.\n${START_TEXT}`;
 }
 
 function refuseIfNotBest({ best }: Assessment, { membership, report }: StoppedMember): void {

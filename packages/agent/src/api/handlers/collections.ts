@@ -188,7 +188,7 @@ async function exportObjects(call: Call<'exportObjects'>): Promise<RouteResult<'
         ...(object.kind === 'vm' && { settings: settingsOf(object) }),
       }));
   });
-  // An n3xctl of command format 5 knows only those four kinds, so all others go into `more`.
+  // The API documents two lists.
   const { items = [], more = [] } = Object.groupBy(all.items, ({ object }) =>
     isOriginalKind(object.kind) ? 'items' : 'more',
   );

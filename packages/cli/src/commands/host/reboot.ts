@@ -94,8 +94,7 @@ async function powerOf(context: Context, name: string): Promise<HostPowerView> {
 function staysOnHost(vm: VmView): boolean {
   const { host, strategy } = vm.spec.placement;
   if (host === vm.hostName || (host === undefined && strategy === 'manual')) return true;
-  // Data that cannot move binds a VM too. If the places of its data are not known, assume that for a VM from a flake,
-  // unless it is disposable.
+  // Data that cannot move binds a VM too.
   return vm.spec.failover === 'stay' || isHostBound(vm);
 }
 

@@ -101,11 +101,6 @@ export const targetKeysSchema = z.strictObject({
 });
 export type TargetKeys = z.infer<typeof targetKeysSchema>;
 
-/** Whether the cluster knows a target's key, so that it can keep the key from agent hosts. */
-export function holdsKey(keys: Pick<TargetKeys, 'own' | 'copied'> | undefined): boolean {
-  return keys !== undefined && (keys.own.includes('key') || keys.copied.some(({ part }) => part === 'key'));
-}
-
 /** Returns the server part of a repository's address, with the user for SFTP. It is empty for a local path. */
 export function serverOf(repository: string): string {
   const login = sftpLogin(repository);

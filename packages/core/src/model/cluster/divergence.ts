@@ -22,5 +22,3 @@ export const divergenceSchema = z.strictObject({
    */
   resync: z.strictObject({ index: z.int(), fromId: z.int().min(1).optional() }).optional(),
 });
-/** What comparisons have found about a host. */
-export type Divergence = z.infer<typeof divergenceSchema>;

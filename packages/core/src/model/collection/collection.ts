@@ -19,7 +19,7 @@ export const DECLARED_KINDS = [
 /** A kind that files can declare. */
 export type DeclaredKind = (typeof DECLARED_KINDS)[number];
 
-/** Whether this is one of the original kinds, which files could already declare in command format 5 and its n3xctl. */
+/** Whether an export lists this kind in `items`. The others are in `more`. */
 export function isOriginalKind(kind: unknown): boolean {
   return kind === 'network' || kind === 'project' || kind === 'vm' || kind === 'vmset';
 }
