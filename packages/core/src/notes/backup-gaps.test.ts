@@ -74,5 +74,6 @@ t.test('a schedule names the VMs with data that it skips, and a later share gets
   t.equal(skipped(withSource(lab.db, { volumes: [] })), '');
   t.match(skipped(withSource(sharing, { volumes: [] })), /it skips db.* photos/);
   const spec = vmSpecSchema.parse({ source: { kind: 'flake', ref: 'github:me/vms', attribute: 'db' } });
-  t.match(skipped({ ...lab.db, spec }), 'it makes no backups of db');
+  const dataPlaces = [{ type: 'image' as const, path: 'var.img' }];
+  t.match(skipped({ ...lab.db, spec, dataPlaces }), 'it makes no backups of db');
 });
