@@ -1,6 +1,7 @@
 /** The names and URLs under which clients reach a host. */
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
+import { plainAddress } from '@n3x/serve/plain-address';
 import type { RemoteConfig } from '../config/config.ts';
 import { isCertifiable, nameInUrl } from '../config/remote-keys.ts';
 
@@ -36,7 +37,7 @@ function announcedNames({ addresses }: HostSituation): string[] {
   return addresses.map((address) => address.split('/')[2] ?? '');
 }
 
-/** All DNS names and IP addresses of the host, in lower case. */
+/** All DNS names and IP addresses of the host, in the form that a certificate has them. */
 export function ownNames(situation: HostSituation): string[] {
   const { name, config, clusterAddress = '' } = situation;
   const bound = config.listen.map(({ host }) => host).filter((host) => !isWildcard(host));
@@ -51,7 +52,7 @@ export function ownNames(situation: HostSituation): string[] {
     '127.0.0.1',
     '::1',
   ];
-  return [...new Set(all.map((one) => one.toLowerCase()))].filter(isCertifiable);
+  return [...new Set(all.map((one) => plainAddress(one) ?? one.toLowerCase()))].filter(isCertifiable);
 }
 
 /** The URLs of the open ports, the best one first. `certified` are the names in a certificate from a CA. */
