@@ -9,8 +9,8 @@ import t from 'tap';
 /** Workloads that the new build changes most, and a count that shows what they have done. */
 const RUNS = [
   ['copies', 21, 'startsWithMovedData'],
-  ['rollouts', 11, 'hostsUpdated'],
-  ['attaching', 22, 'startsWithData'],
+  ['rollouts', 13, 'hostsUpdated'],
+  ['attaching', 25, 'startsWithData'],
   ['moves', 16, 'vmMoves'],
   ['access', 1, 'logins'],
   ['own-data', 1, 'startsWithFiles'],
