@@ -42,6 +42,8 @@ await t.test('a saved plan creates everything, and no file has the secret', asyn
 });
 
 await t.test('a value out of range gives one line, and changes nothing', async (t) => {
+  // With n=2, the schedule loses its `test_days`.
+  await tofu.write('override.tf', 'resource "n3x_backup_schedule" "it" {\n accept = ["BackupChecksEnd"]\n}\n');
   const before = await ctl('export');
   const { code, stderr } = await tofu.run('apply -var memory=2 -var n=2');
   t.same([code, stderr.match(/^Error: .*/gm)], [1, ['Error: spec.memory_mib: must be at least 16 (got 4)']]);
@@ -51,8 +53,6 @@ await t.test('a value out of range gives one line, and changes nothing', async (
 
 await t.test('an update replaces only the image', async (t) => {
   tofu.env['TF_VAR_n'] = '2';
-  // The schedule loses its `test_days`.
-  await tofu.write('override.tf', 'resource "n3x_backup_schedule" "it" {\n accept = ["BackupChecksEnd"]\n}\n');
   t.match(await tofu.ok('apply'), /2\.img" # forces replacement.*1 added, 7 changed, 1 destroyed/s);
   t.match(await host.vm('shop.db'), { spec: { memoryMib: 256 }, volumes: [{ sizeMib: 16 }] });
   t.match(await ctl('secret get shop.password'), `${PASSWORD}-2`);
