@@ -144,3 +144,14 @@ t.test('an export gives an empty cluster the same export', async (t) => {
     'and it changes nothing here',
   );
 });
+
+t.test('an export names the flake of its checkout by a dot', async (t) => {
+  const create = (name: string, branch: string) =>
+    empty.ok(['vm', 'create', name, '--no-start', '--require', 'rack=none', '--flake', `${branch}#n1`]);
+  await create('wiki', `git+file://${remote}?ref=main`);
+  await create('trial', `git+file://${remote}?ref=testing`);
+  const { stdout, stderr } = await ctl('export --nix', empty);
+  t.match(stdout, /vms.wiki = {[^}]*flake = "\.#n1";/);
+  t.match(stdout, /vms.trial = {[^}]*flake = "git\+file:[^"]*ref=testing#n1";/);
+  t.match(stderr, /put this file into git\+file:\S+ref=main, whose commits then update wiki\n/);
+});

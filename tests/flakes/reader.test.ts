@@ -94,6 +94,21 @@ t.test('a guest gets the new commit only if it must be built again', async (t) =
   }
 });
 
+t.test('the URL of its own branch means the flake itself', async (t) => {
+  const { repository, objects } = await setUp(t);
+  const url = `git+file://${repository.directory}?ref=refs/heads/main`;
+  const vms = { own: { flake: `${url}#own` }, other: { flake: `${url.replace(/main$/, 'testing')}#own` } };
+  repository.write({ 'own.nix': module('own') });
+  repository.declare({ collections: { home: { vms } }, outputs: OWN_GUEST }).commit();
+  const first = await objects(repository.pinned);
+  t.match(
+    first.find(({ name }) => name === 'own'),
+    { spec: { source: { ref: repository.pinned } } },
+  );
+  repository.write({ 'own.nix': module('own2') }).commit();
+  t.same(changed(first, await objects(repository.pinned, first)), ['own']);
+});
+
 t.test('a flake in a folder, without inputs, in a repository that moves', async (t) => {
   const { directory, nix, repository, objects } = await setUp(t);
   const content = { collections: { home: { vms: { db: {} } } }, guestModules: { db: '../db.nix' }, inputs: {} };

@@ -5,6 +5,7 @@
  */
 
 import type { FollowDetail, FollowView } from '@n3x/core/api/follow-routes';
+import type { VmView } from '@n3x/core/api/schemas';
 import { firstFew } from '@n3x/core/base/first-few';
 import {
   findDeclarable,
@@ -15,10 +16,11 @@ import {
 } from '@n3x/core/machine/collection/members';
 import { lagsOf } from '@n3x/core/machine/follow/behind';
 import { type Awaited, nextOf, rolloutOf } from '@n3x/core/machine/follow/next';
+import { isOutdated, outdatedOf, unreachedBy } from '@n3x/core/machine/follow/unreached';
 import { followBlocker } from '@n3x/core/machine/rollout/followed';
 import { hostsOf } from '@n3x/core/machine/rollout/guard';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { followProblems, lagText } from '@n3x/core/machine/warning/follows';
+import { followProblems, lagText, unreachedText } from '@n3x/core/machine/warning/follows';
 import {
   type Follow,
   goesBack,
@@ -30,6 +32,7 @@ import {
 } from '@n3x/core/model/follow/follow';
 import { isWithin, nextOpening } from '@n3x/core/model/follow/window';
 import { isHostDone } from '@n3x/core/model/rollout/rollout-host';
+import type { Vm } from '@n3x/core/model/vm/vm';
 
 type FollowedObject = FollowDetail['objects'][number];
 
@@ -207,9 +210,39 @@ export function followDetail(
     return lag === undefined ? row : { ...row, behind: { sinceMs: lag.sinceMs, message: lagText(follow, lag) } };
   };
   const hosts = hostViews(state, follow).map((one) => withLag('host', one));
-  const objects = objectViews(state, follow).flatMap((one) => (maySee(one) ? withLag(one.kind, one) : []));
+  const outdated = outdatedOf(state, follow).filter(maySee);
+  const outdatedByName = new Map(outdated.map((one) => [referenceText(one), one]));
+  const objects = objectViews(state, follow).flatMap((one) => {
+    // The commit of a guest is that of its build, and not that of its declaration.
+    const built = outdatedByName.get(referenceText(one));
+    return maySee(one) ? withLag(one.kind, built ? { ...one, commit: built.commit ?? null } : one) : [];
+  });
+  const unreached = outdated.map((one) => ({
+    kind: one.kind,
+    name: one.name,
+    sinceMs: one.behindSinceMs,
+    message: unreachedText(follow, one),
+  }));
   const notes = notedCommits(follow).flatMap(({ commit, notes }) =>
     notes.filter(maySee).map((one) => ({ ...one, commit })),
   );
-  return { ...followView(state, follow, nowMs), hosts, objects, ...(notes.length > 0 && { notes }) };
+  return {
+    ...followView(state, follow, nowMs),
+    hosts,
+    objects,
+    ...(unreached.length > 0 && { unreached }),
+    ...(notes.length > 0 && { notes }),
+  };
+}
+
+/** The field `outdated` of a VM's view. */
+export function outdatedView(state: ClusterState, vm: Vm): Pick<VmView, 'outdated'> {
+  for (const follow of state.table('follow').all()) {
+    const unreached = unreachedBy(state, follow, vm);
+    if (isOutdated(unreached)) return { outdated: `follow ${follow.name} does not update it` };
+    const behind = follow.behind?.filter(({ kind, name }) => kind !== 'host' && name === (vm.memberOf?.set ?? vm.name));
+    if (behind?.length && lagsOf(state, { ...follow, behind }).length > 0)
+      return { outdated: `follow ${follow.name} has left it behind` };
+  }
+  return {};
 }

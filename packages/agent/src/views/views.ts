@@ -28,6 +28,7 @@ import { type Vm, type VmPhase, vmFailover, vmResources } from '@n3x/core/model/
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { poolAbilities, poolCapacity, poolFailure, poolHealth, poolNames } from '@n3x/core/model/volume/pool';
 import { dataView } from './data-view.ts';
+import { outdatedView } from './follow-view.ts';
 import { pendingView } from './pending-view.ts';
 
 /** Adjusts the status of a VM that was changed while it was stopped, so that it shows the size of the next start. */
@@ -65,6 +66,7 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
     ...(activities.length > 0 && { activities }),
     ...(pending === undefined ? {} : { pending }),
     ...dataView(state, vm),
+    ...outdatedView(state, vm),
     ...(standby === undefined ? {} : { standby }),
     project: projectOf(vm.name),
     status,

@@ -150,7 +150,7 @@ export function followDetails(follow: FollowDetail, paint: Paint, nowMs: number,
     fieldsText(follow, paint, nowMs),
     table(hosts, follow.hosts),
     table(objects, follow.objects),
-    table(behind, lags),
+    table(behind, [...lags, ...(follow.unreached ?? [])]),
     table(notes, follow.notes ?? []),
     table(outcomes, follow.outcomes.toReversed()),
   ].join('');

@@ -122,6 +122,7 @@ function troubleText(vm: VmView): string {
     status.reason,
   );
   if (phase !== 'running' || mattersWhileRunning) return reasonText(status);
+  if (vm.outdated !== undefined) return `outdated: ${vm.outdated}`;
   return vm.pending === undefined ? '' : 'has pending changes';
 }
 

@@ -104,6 +104,10 @@ export const followDetailSchema = followViewSchema.extend({
         .nullable(),
     }),
   ),
+  /** The VMs and sets that are built from an older commit of its branch, and that it does not update. */
+  unreached: z
+    .array(z.object({ kind: z.enum(['vm', 'vmset']), name: z.string(), sinceMs: z.number(), message: z.string() }))
+    .optional(),
   /** The notes of the pending commit, and of the last commit that had notes. */
   notes: z.array(followNoteSchema.extend({ commit: commitSchema })).optional(),
 });

@@ -131,6 +131,8 @@ export const vmViewSchema = vmSchema
         }),
       )
       .optional(),
+    /** Set while it lacks a commit that a follow of its branch has deployed: why, in a few words. */
+    outdated: z.string().optional(),
     /** Why it cannot migrate live. Empty when it can. */
     liveObstacle: z.string().optional(),
     /**

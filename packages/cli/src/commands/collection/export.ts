@@ -123,7 +123,9 @@ export async function exportObjects(
       await withVxlans(context, objects),
       options.defaults === true,
     );
-    return await context.show(undefined, { names, text: () => moduleText(collection, values), mark: answer });
+    const { withOwnReferences } = await import('./flake/own-references.ts');
+    const text = moduleText(collection, await withOwnReferences(context, values));
+    return await context.show(undefined, { names, text: () => text, mark: answer });
   }
   // When another project is selected, `apply` would read a bare name as part of that project. So add `default.`.
   const nameInFile = (name: string): string => (vmNameIn(context.project, name) === name ? name : `default.${name}`);

@@ -13,6 +13,7 @@ import { referenceText } from '../collection/members.ts';
 import { lagsOf } from '../follow/behind.ts';
 import { outcomeText } from '../follow/endings.ts';
 import { keyProblem, nextOf, retriesBuilds } from '../follow/next.ts';
+import { outdatedOf, type Unreached } from '../follow/unreached.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /** Maximum number of hosts, guests or notes that one warning names. */
@@ -85,6 +86,15 @@ export function lagText({ name }: Pick<Follow, 'name'>, { cause, message, failur
   }
 }
 
+/** Why a follow does not update a VM that is built from its branch, and what changes that. */
+export function unreachedText(follow: Follow, { name, isOwnFlake, isDeclared }: Unreached): string {
+  if (!isOwnFlake)
+    return `it is built from another flake of this branch; run \`n3xctl vm update ${name} --rebuild\` after each commit`;
+  if (isDeclared) return 'its declaration names this flake by a URL; write `.` in place of that URL';
+  const take = follow.settings.take ? '' : `, and run \`n3xctl follow set ${follow.name} --take\``;
+  return `it is built from this branch, but no collection there declares it; push its entry from \`n3xctl export --nix\`${take}`;
+}
+
 /** Returns why the whole cluster is behind the branch, once that has lasted too long. */
 function standstillText(follow: Follow, wallMs: number): string | undefined {
   const { name, paused, pausedAtMs, behindSinceMs, trouble, settings, outcomes, createdAtMs } = follow;
@@ -106,15 +116,23 @@ function standstillText(follow: Follow, wallMs: number): string | undefined {
  * each deployment.
  */
 function behindProblem(state: ClusterState, follow: Follow, wallMs: number): FollowProblem | undefined {
-  const lags = lagsOf(state, follow).sort((a, b) => a.sinceMs - b.sinceMs);
-  // Lags with the same start and cause share one text. A lag with a failure gets its own.
-  const texts = [
-    ...Map.groupBy(lags, (one) => `${one.sinceMs} ${one.cause} ${one.failure && one.name}`).values(),
-  ].flatMap(([first, ...others]) => {
+  const lags = lagsOf(state, follow).map((one) => ({
+    ...one,
+    // Lags with the same start and cause share one text. A lag with a failure gets its own.
+    group: `${one.sinceMs} ${one.cause} ${one.failure && one.name}`,
+    why: lagText(follow, one),
+  }));
+  const running = [...state.vms()].filter(({ power }) => power === 'running');
+  const outdated = outdatedOf(state, follow, running).map((one) => {
+    const why = unreachedText(follow, one);
+    return { ...one, sinceMs: one.behindSinceMs, group: why, why };
+  });
+  const all = [...lags, ...outdated].sort((a, b) => a.sinceMs - b.sinceMs);
+  const texts = [...Map.groupBy(all, ({ group }) => group).values()].flatMap(([first, ...others]) => {
     if (first === undefined) return [];
     const names = [first, ...others].map(({ kind, name }) => `${kind} ${name}`);
     const subject = `${firstFew(names, MAX_NAMED)} ${others.length === 0 ? 'has' : 'have'}`;
-    return `${subject} been behind for ${roughDuration(Math.max(0, wallMs - first.sinceMs))} (${lagText(follow, first)})`;
+    return `${subject} been behind for ${roughDuration(Math.max(0, wallMs - first.sinceMs))} (${first.why})`;
   });
   const parts = [standstillText(follow, wallMs), firstFew(texts, MAX_NAMED)].filter(Boolean);
   if (parts.length === 0) return undefined;

@@ -4,6 +4,7 @@ import { type Declaration, firstDuplicate, isNamedInProject } from '@n3x/core/ap
 import { FLAKE_COLLECTIONS_MAX } from '@n3x/core/api/flake-content';
 import { nixName, nixString } from '@n3x/core/guest/nix-text';
 import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection/collection';
+import { isHeadOf } from '@n3x/core/model/follow/flake-origin';
 import { imageNameFor } from '@n3x/core/model/image/image';
 import { describeIssues, issueLine } from '@n3x/core/model/issues';
 import { ROOT_VOLUME } from '@n3x/core/model/vm/boot-limits';
@@ -95,20 +96,28 @@ export function guestSpec(object: Declaration | undefined): VmSpec | undefined {
 const OWN_FLAKE = /^(?:(?:path:|git\+file:)?\.\/?(?=#|$)|(?=#))/;
 
 /**
+ * Writes the URL of the flake's own branch as `.`. A guest with that URL would keep its first build, because no commit
+ * changes its declaration.
+ */
+function withDot(written: unknown, self: string): string {
+  return String(written).replace(/^[^#]+/, (ref) => (isHeadOf(ref, self) ? '.' : ref));
+}
+
+/**
  * Returns a guest's options with references to the flake itself replaced by `self`, and with the guest's entry of
  * `n3x.guestModules` added to its modules.
  */
 function withOwnFlake(name: string, values: Values, { hosts, n3x }: Output, { self }: References): Values {
-  const { flake } = values;
-  const modules = [values['modules'] ?? []].flat().map((one) => String(one).replace(OWN_FLAKE, () => self));
+  const flake = withDot(values['flake'], self);
+  const modules = [values['modules'] ?? []].flat().map((one) => withDot(one, self).replace(OWN_FLAKE, () => self));
   // Replace the dot, which an attribute in a path cannot contain. This is unambiguous, because names have no
   // underscores.
   const key = name.replace('.', '_');
   const moduleValues = {
     modules: n3x?.guests.includes(key) ? [...modules, `${self}#n3x.guestModules.${key}`] : modules,
   };
-  if (!OWN_FLAKE.test(String(flake))) return { ...values, ...moduleValues };
-  const written = String(flake).replace(/^[^#]*#?(?:nixosConfigurations\.)?/, '');
+  if (!OWN_FLAKE.test(flake)) return { ...values, ...moduleValues };
+  const written = flake.replace(/^[^#]*#?(?:nixosConfigurations\.)?/, '');
   const attribute = written || nameInProject(name);
   const { output, configuration } = parseAttribute(attribute);
   // Accept the attribute unless it names a NixOS configuration that the flake is known to lack.

@@ -115,6 +115,15 @@ async function remoteOf(git: Git) {
   return name === undefined ? undefined : { name, upstream, url: (await git('remote', 'get-url', '--', name)) ?? '' };
 }
 
+/** The branch on the remote that the checkout around `folder` tracks, as a flake reference. Undefined if there is none. */
+export async function trackedBranch(programs: Programs, folder: string): Promise<string | undefined> {
+  const git: Git = (...args) => programs.git('-C', folder, ...args);
+  const [root] = lines(await git('rev-parse', '--show-toplevel'));
+  const remote = root === undefined ? undefined : await remoteOf(git);
+  const address = remote && remoteReference(remote.url, root ?? folder);
+  return address && withParameters(address, { ref: remote?.upstream.replace(/^refs\/(?:remotes\/[^/]+|heads)\//, '') });
+}
+
 function lines(text = ''): string[] {
   return text.split('\n').filter(Boolean);
 }
