@@ -48,6 +48,8 @@ export interface Operation {
   readonly summary: string;
   /** The permission that a caller needs, such as `vm.stop`. */
   readonly 'x-n3x-access': string;
+  /** The default time limit of a slow route. */
+  readonly 'x-n3x-slow-seconds'?: number;
   readonly description?: string;
   readonly parameters?: readonly (Parameter | Reference)[];
   readonly requestBody?: { readonly required: boolean; readonly content: Content };
@@ -185,6 +187,7 @@ function operation(id: string, route: Route): Operation {
     tags: [route.tag],
     summary: route.summary,
     'x-n3x-access': actionName(route.access),
+    ...(route.slow === undefined ? {} : { 'x-n3x-slow-seconds': route.slow.seconds }),
     ...(route.description === undefined ? {} : { description: route.description }),
     parameters,
     ...(route.body === undefined ? {} : { requestBody: requestBody(route.body) }),

@@ -2,7 +2,14 @@
 
 import { pipeline } from 'node:stream/promises';
 import type { Route } from '@n3x/core/api/route';
-import { type OperationId, ROUTES, type RouteBody, type RouteParams, type RouteQuery } from '@n3x/core/api/routes';
+import {
+  type OperationId,
+  ROUTES,
+  type RouteBody,
+  type RouteParams,
+  type RouteQuery,
+  type RouteSlowWork,
+} from '@n3x/core/api/routes';
 import { CONSOLE_UPGRADE, SCREEN_UPGRADE, TUNNEL_UPGRADE } from '@n3x/core/api/schemas';
 import { IMPORT_UPGRADE } from '@n3x/core/api/vm-archive';
 import { N3xError } from '@n3x/core/base/errors';
@@ -282,6 +289,7 @@ function readCall<Id extends OperationId>(
       params: params as RouteParams<Id>,
       query: query as RouteQuery<Id>,
       body: body as RouteBody<Id>,
+      slow: route.slow as RouteSlowWork<Id>,
       accepted,
     },
     dryRun,

@@ -11,6 +11,7 @@ import { measurePlaces } from '../drivers/storage/declared/measure.ts';
 import { type Adoptable, type FoundVm, whyNotAdoptable } from '../drivers/vm/adoption.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
 import type { Orphan } from '../drivers/vm/orphans.ts';
+import type { NixCallContext } from '../nix/nix-calls.ts';
 
 type Unmanaged = Exclude<FoundVm, { kind: 'managed' }>;
 
@@ -22,7 +23,7 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
         const found = await driver.findVms();
         return found.filter((vm): vm is Unmanaged => vm.kind !== 'managed').map(unmanagedView);
       }),
-    adoptable: (name, source) => withApiErrors(() => driver.adoptable(name, source)),
+    adoptable: (name, source, nix) => withApiErrors(() => driver.adoptable(name, source, nix)),
     orphans: (interfaces) => withApiErrors(() => driver.findOrphans(interfaces)),
     /** Without `all`, remove only the orphans that n3x has created (`ours`). */
     clean: (interfaces, all) => withApiErrors(() => driver.cleanOrphans(interfaces, ({ ours }) => ours || all)),
@@ -48,8 +49,9 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
       }
       return { cleaned, failed };
     },
-    adopt: (vm, examined) => withApiErrors(async () => driver.adopt(vm, examined ?? (await examineAgain(driver, vm)))),
-    measure: (name, places) => withApiErrors(() => measurePlaces(driver.vmHost.layout, name, places)),
+    adopt: (vm, examined, nix) =>
+      withApiErrors(async () => driver.adopt(vm, examined ?? (await examineAgain(driver, vm, nix)))),
+    measure: (name, places, signal) => withApiErrors(() => measurePlaces(driver.vmHost.layout, name, places, signal)),
     release: (name, uid) => withApiErrors(() => driver.release(name, uid)),
   };
 }
@@ -61,10 +63,11 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
 async function examineAgain(
   driver: MicrovmDriver,
   { name, spec: { source } }: DriverVm,
+  nix: NixCallContext,
 ): Promise<Adoptable | undefined> {
   if (source.kind !== 'flake') return undefined;
   try {
-    return await driver.adoptable(name, { ref: source.ref, attributes: [source.attribute] });
+    return await driver.adoptable(name, { ref: source.ref, attributes: [source.attribute] }, nix);
   } catch (error) {
     if (error instanceof DriverFailure && error.reason === 'NotAdoptable') return undefined;
     throw error;

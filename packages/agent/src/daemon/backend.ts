@@ -322,8 +322,7 @@ export class DaemonBackend implements ApiBackend {
   readonly progress: ApiBackend['progress'] = (subject) =>
     progressOf(this.#daemon.requireMember(), this.#daemon.snapshots, subject);
 
-  readonly findSources: ApiBackend['findSources'] = (asked, signal) =>
-    this.#daemon.driver.sources.latest(asked, signal);
+  readonly findSources: ApiBackend['findSources'] = (asked, nix) => this.#daemon.driver.sources.latest(asked, nix);
 
   get adoption(): HostAdoption {
     return hostAdoption(this.#daemon.driver);

@@ -26,7 +26,7 @@ export function hostSystems(driver: SystemDriver, name: string): HostSystems {
     log: ({ createdIndex, createdAtMs, built, ...options }) =>
       Readable.from(driver.readLog({ createdIndex, createdAtMs, built }, options)),
     generations: () => runQuery(() => inspection.generations()),
-    compare: (what, signal) => runQuery(() => inspection.compare(what, signal)),
-    facts: (flake, signal) => runQuery(() => inspection.facts(flake, signal)),
+    compare: (what, nix) => runQuery(() => inspection.compare(what, nix)),
+    facts: (flake, nix) => runQuery(() => inspection.facts(flake, nix)),
   };
 }

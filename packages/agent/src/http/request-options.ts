@@ -3,6 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
+import type { SlowWork } from '@n3x/core/api/route';
 import { DEFAULT_TIMEOUT_MS, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 
@@ -28,10 +29,10 @@ export function requestIdOf(headers: IncomingHttpHeaders): string {
 }
 
 /** Time limit for answering the request, in ms. */
-export function timeoutOf(headers: IncomingHttpHeaders): number {
+export function timeoutOf(headers: IncomingHttpHeaders, slow?: SlowWork): number {
   const given = headers[TIMEOUT_HEADER];
-  if (given === undefined) return DEFAULT_TIMEOUT_MS;
   const [lowest, highest] = TIMEOUT_MS_RANGE;
+  if (given === undefined) return slow === undefined ? DEFAULT_TIMEOUT_MS : Math.min(highest, slow.seconds * 1000);
   const timeoutMs = typeof given === 'string' && /^\d{1,6}$/.test(given) ? Number(given) : -1;
   if (timeoutMs >= lowest && timeoutMs <= highest) return timeoutMs;
   throw new N3xError('N3X_INVALID', `header ${TIMEOUT_HEADER}: must be ${lowest} to ${highest} (got "${given}")`);

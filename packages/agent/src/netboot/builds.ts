@@ -10,6 +10,7 @@ import { DriverFailure } from '../base/failure.ts';
 import { namesIn } from '../base/files.ts';
 import { HostConfiguration } from '../drivers/system/configuration.ts';
 import { hostPlaces } from '../drivers/system/places.ts';
+import type { NixCallContext } from '../nix/nix-calls.ts';
 import type { BootServerHost } from './host.ts';
 
 /** Names the modules that define a class, for the message about a configuration that lacks them. */
@@ -44,18 +45,18 @@ export class NetbootBuilds {
   async lock(
     ref: string,
     configurations: readonly string[],
-    signal: AbortSignal,
+    nix: NixCallContext,
   ): Promise<{ flake: string; name: string }> {
-    const flake = await this.#nix.revision(ref, { signal });
-    return { flake, name: await this.#nix.choose(flake, configurations, { signal }) };
+    const flake = await this.#nix.revision(ref, nix);
+    return { flake, name: await this.#nix.choose(flake, configurations, nix) };
   }
 
   /** Evaluates the disk layout of a configuration, without building anything. */
-  async layout(configuration: { flake: string; name: string }, signal: AbortSignal): Promise<DiskLayout> {
+  async layout(configuration: { flake: string; name: string }, nix: NixCallContext): Promise<DiskLayout> {
     const text = await this.#nix.ask(
       { ...configuration, part: 'n3xLayout', module: CLASS_MODULE },
       ['eval', '--json'],
-      { signal },
+      nix,
     );
     return parseOrThrow(diskLayoutSchema, JSON.parse(text), `the layout of ${configuration.name}`);
   }

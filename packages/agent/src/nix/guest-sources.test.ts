@@ -148,9 +148,9 @@ t.test('a flake that is neither nixpkgs nor microvm.nix does not become a source
   const refused = (message: RegExp) => ({ code: 'N3X_REFUSED', message });
   const { sources } = host.driver;
   await t.rejects(
-    sources.latest({ nixpkgs: `path:${empty}` }, signal),
+    sources.latest({ nixpkgs: `path:${empty}` }, { signal }),
     refused(/is not nixpkgs: it has no lib.nixosSystem/),
   );
-  await t.rejects(sources.latest({ microvm: `path:${empty}` }, signal), refused(/is not microvm.nix/));
-  t.same(Object.keys(await sources.latest({}, signal)), ['nixpkgs', 'microvm']);
+  await t.rejects(sources.latest({ microvm: `path:${empty}` }, { signal }), refused(/is not microvm.nix/));
+  t.same(Object.keys(await sources.latest({}, { signal })), ['nixpkgs', 'microvm']);
 });

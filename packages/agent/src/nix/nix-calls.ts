@@ -6,9 +6,10 @@
 import { dirname, join } from 'node:path';
 import { IN_ENGLISH, refreshProblem } from '@n3x/core/base/nix-output';
 import { readdir, readFile } from '../base/disk.ts';
-import { childEnvironment, type Exec, type RunOptions, type RunResult } from '../base/exec.ts';
+import { childEnvironment, type Exec, exec, type RunOptions, type RunResult } from '../base/exec.ts';
 import { unlessGone } from '../base/files.ts';
 import { endProcesses, parentOf } from '../base/process-tree.ts';
+import type { BuildLog } from './build-log.ts';
 import { type NixUser, userEnvironment } from './nix-user.ts';
 
 /** How Nix is called. */
@@ -20,6 +21,24 @@ export interface NixOptions {
   readonly buildTimeoutMs: number;
   /** User that evaluates the flakes of VMs. Default: n3xd's own. */
   readonly user?: string;
+}
+
+/** Where the output of a Nix call is logged, and the signal that aborts the call. */
+export interface NixCallContext {
+  readonly log?: Pick<BuildLog, 'write'>;
+  readonly signal: AbortSignal;
+}
+
+/** Runs programs like `exec`, and also writes their standard error to `log`. */
+export function execWithLog(log: NixCallContext['log']): Exec {
+  return (argv, options) =>
+    exec(argv, {
+      ...options,
+      onOutput: (chunk, stream) => {
+        options.onOutput?.(chunk, stream);
+        if (stream === 'stderr') log?.write(chunk);
+      },
+    });
 }
 
 /** Environment variable that marks the processes of a VM's build. Its value is the VM's state directory. */

@@ -18,7 +18,7 @@ import { BUILD_LOG, BuildLog } from './build-log.ts';
 import { storedSource } from './flake-lock.ts';
 import { exactSources, resolveSource, type SourcesContext } from './guest-sources.ts';
 import { Nix } from './nix-build.ts';
-import type { NixOptions } from './nix-calls.ts';
+import { execWithLog, type NixCallContext, type NixOptions } from './nix-calls.ts';
 import { SourceStore } from './source-store.ts';
 import { fetchPath, type StorePeer } from './store-exchange.ts';
 
@@ -89,11 +89,12 @@ export class SourceKeeper {
   }
 
   /** The latest versions of the named references, or of the host's own if none is named. Rejects with an `N3xError`. */
-  async latest(asked: AskedSources, clientSignal: AbortSignal): Promise<{ [Role in SourceRole]?: Pin }> {
-    const signal = AbortSignal.any([clientSignal, this.#options.signal]);
+  async latest(asked: AskedSources, request: NixCallContext): Promise<{ [Role in SourceRole]?: Pin }> {
+    const signal = AbortSignal.any([request.signal, this.#options.signal]);
     const found: { [Role in SourceRole]?: Pin } = {};
     try {
-      const context = await this.#context();
+      const nix = new Nix(this.#options.settings().nix, execWithLog(request.log));
+      const context = { ...(await this.#context()), nix };
       const refs = SOURCE_ROLES.some((role) => asked[role] !== undefined) ? asked : context;
       for (const role of SOURCE_ROLES) {
         const ref = refs[role];
@@ -101,7 +102,6 @@ export class SourceKeeper {
         const pin = await resolveSource(context, { name: '' }, ref, true, signal);
         found[role] = pin;
         const nixpkgs = found.nixpkgs?.stored ?? context.nixpkgs;
-        const nix = new Nix(this.#options.settings().nix);
         if (await nix.lacks(pin.stored ?? ref, REQUIRED_OUTPUT[role], nixpkgs, context.layout.directory(''), signal)) {
           throw new DriverFailure(
             'Unsupported',

@@ -1,4 +1,4 @@
-/** Shows on a terminal what a slow API call is waiting for. A call may wait a long time for a leader with a quorum. */
+/** Shows on a terminal what a slow API call is waiting for. That may be a leader with a quorum, or slow work. */
 import { ERROR_CODES, type ErrorCode } from '@n3x/core/base/errors';
 import type { CallObserver } from '../sdk/client/api-client.ts';
 import type { Progress } from './progress.ts';
@@ -7,14 +7,12 @@ import type { OutputStream } from './terminal.ts';
 /** How long, in ms, a call may take before its progress line appears. */
 const PROGRESS_DELAY_MS = 1_500;
 
-const SILENT_OBSERVER: CallObserver = { answered: () => undefined, lost: () => undefined, end: () => undefined };
-
 /**
- * Returns an observer that shows a progress line once the call is slow. It shows nothing if `stream` is not a terminal
+ * Returns an observer that shows a progress line once the call is slow. Returns none if `stream` is not a terminal
  * or `quiet` is set.
  */
-export function showCallProgress(stream: OutputStream, quiet: boolean): CallObserver {
-  if (quiet || stream.isTTY !== true) return SILENT_OBSERVER;
+export function showCallProgress(stream: OutputStream, quiet: boolean): CallObserver | undefined {
+  if (quiet || stream.isTTY !== true) return undefined;
   let text = 'waiting for n3xd to answer';
   let progress: Progress | undefined;
   let isOver = false;
@@ -31,6 +29,7 @@ export function showCallProgress(stream: OutputStream, quiet: boolean): CallObse
   };
   const timer = setTimeout(() => void begin(), PROGRESS_DELAY_MS);
   return {
+    working: say,
     answered: (code) => say(retryText(code)),
     lost: () => say('n3xd does not answer: trying again'),
     end() {

@@ -9,6 +9,8 @@ export interface CliInput {
   readonly cwd?: string;
   readonly stderrIsTerminal?: boolean;
   readonly stdoutIsTerminal?: boolean;
+  /** The width of a terminal. Default: 80. */
+  readonly columns?: number;
   readonly interrupted?: AbortSignal;
 }
 
@@ -25,17 +27,17 @@ export interface CliRun {
   readonly result: Promise<CliResult>;
 }
 
-function collector(terminal: boolean): { stream: PassThrough & { isTTY?: boolean }; text: () => string } {
+function collector(terminal: boolean, columns = 80): { stream: PassThrough & { isTTY?: boolean }; text: () => string } {
   const chunks: Buffer[] = [];
-  const stream = Object.assign(new PassThrough(), terminal ? { isTTY: true, columns: 80 } : {});
+  const stream = Object.assign(new PassThrough(), terminal ? { isTTY: true, columns } : {});
   stream.on('data', (chunk: Buffer) => chunks.push(chunk));
   return { stream, text: () => Buffer.concat(chunks).toString() };
 }
 
 /** Starts a run. */
 export function startCli(argv: readonly string[], input: CliInput = {}): CliRun {
-  const stdout = collector(input.stdoutIsTerminal === true);
-  const stderr = collector(input.stderrIsTerminal === true);
+  const stdout = collector(input.stdoutIsTerminal === true, input.columns);
+  const stderr = collector(input.stderrIsTerminal === true, input.columns);
   const output = () => ({ stdout: stdout.text(), stderr: stderr.text() });
   const done = run(argv, {
     stdout: stdout.stream,

@@ -9,6 +9,7 @@ import { volumeSizeSchema } from '../model/volume/volume.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeQuerySchema, vmChangeResponseSchema } from './schemas.ts';
+import { SLOW } from './slow-work.ts';
 
 const nameParams = z.strictObject({ name: nameSchema });
 
@@ -113,6 +114,7 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
   listOrphans: {
     method: 'GET',
     path: '/v1/hosts/:name/orphans',
+    slow: SLOW.scan,
     summary: 'List what deleted microVMs left behind on a host',
     description:
       'Finds processes, units, interfaces, GC roots, directories and images without an owner. Changes nothing.',
@@ -141,6 +143,7 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
   cleanOrphans: {
     method: 'POST',
     path: '/v1/hosts/:name/orphans/clean',
+    slow: SLOW.removal,
     summary: 'Remove what deleted microVMs left behind on a host',
     description:
       'Skips anything that has an owner by now, and anything that n3x did not make, unless `all` is set. Data that was set aside, and leftovers of another cluster or another host, are removed only when `left` names them; such a request removes nothing else.',
@@ -160,6 +163,7 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
   adoptVm: {
     method: 'POST',
     path: '/v1/hosts/:name/adopt',
+    slow: SLOW.evaluation,
     summary: 'Take over a running microVM of this host without touching its process',
     description: 'The microVM becomes a VM on this host. Repeat an interrupted request to continue it.',
     access: { action: 'govern', resource: 'host', verb: 'adopt' },
@@ -182,6 +186,7 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
   adoptVolumes: {
     method: 'POST',
     path: '/v1/vms/:name/adopt-volumes',
+    slow: SLOW.measurement,
     tag: 'vms',
     summary: 'Turn the images and shares of a VM into volumes',
     description:

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { auditGapSchema, auditLineSchema } from '../model/user/audit.ts';
 import { routeTable } from './route.ts';
+import { SLOW } from './slow-work.ts';
 
 /** Maximum number of past lines in one answer. */
 export const AUDIT_LINES_MAX = 5_000;
@@ -116,6 +117,7 @@ export const AUDIT_ROUTES = routeTable('audit', {
   verifyAudit: {
     ...routeDefaults,
     path: '/v1/audit/verify',
+    slow: SLOW.audit,
     summary: 'Check the audit log of each host, and compare the hosts',
     description: '`ok` is true if all hosts were reached and none has a problem.',
     answer: { type: 'json', schema: z.object({ ok: z.boolean(), hosts: z.array(verdictSchema) }) },

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
+import { SLOW } from './slow-work.ts';
 
 /** Maximum number of files in one answer. */
 const PAGE_MAX = 1000;
@@ -79,6 +80,7 @@ export const BACKUP_CONTENT_ROUTES = routeTable('backups', {
   listBackupFiles: {
     method: 'GET',
     path: '/v1/backups/files',
+    slow: SLOW.guestFiles,
     summary: 'List a directory in a backup or a snapshot',
     description: `The first request starts a small guest on the host, so give it a long time limit. ${PERMISSIONS_NOTE}`,
     access,
@@ -94,6 +96,7 @@ export const BACKUP_CONTENT_ROUTES = routeTable('backups', {
   getBackupFile: {
     method: 'GET',
     path: '/v1/backups/file',
+    slow: SLOW.guestFiles,
     summary: 'Get a file from a backup or a snapshot',
     description: `A directory comes as a GNU tar archive, whose names you must not trust. After a failure the answer breaks off, and the list of the same path with \`why=broken\` has the error. ${PERMISSIONS_NOTE}`,
     access,

@@ -17,6 +17,7 @@ import {
   membershipResponseSchema,
   readQuerySchema,
 } from './schemas.ts';
+import { SLOW } from './slow-work.ts';
 
 /** The answer of init and join: the cluster, and this host's id and name in it. */
 const membershipAnswer = { type: 'json', schema: membershipResponseSchema } as const;
@@ -66,6 +67,7 @@ export const CLUSTER_ROUTES = routeTable('cluster', {
   restoreCluster: {
     method: 'POST',
     path: '/v1/cluster/restore',
+    slow: SLOW.repository,
     summary: 'Restore the state of a lost cluster from a repository, with this host as its only member',
     description: 'The VMs then wait until their data is restored in place. The request can be repeated.',
     access: { action: 'govern', resource: 'cluster', verb: 'restore' },
@@ -121,6 +123,7 @@ export const CLUSTER_ROUTES = routeTable('cluster', {
   updateSources: {
     method: 'POST',
     path: '/v1/cluster/sources',
+    slow: SLOW.download,
     summary: 'Move the cluster to the latest nixpkgs and microvm.nix for new builds of guests',
     description:
       'The host that answers looks up the references in the body, or its `nix.nixpkgs` and `nix.microvm` if the body is empty. That can take minutes. VMs that exist keep their builds until they are rebuilt.',

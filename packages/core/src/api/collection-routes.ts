@@ -18,6 +18,7 @@ import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema, vmCreateRequestSchema } from './schemas.ts';
 import { setCreateRequestSchema } from './set-routes.ts';
+import { SLOW } from './slow-work.ts';
 
 /** Whether a VM or set should run. If absent, a new object is started, and an existing object keeps its power state. */
 const power = powerSchema.optional();
@@ -156,6 +157,7 @@ export const COLLECTION_ROUTES = routeTable('collections', {
   applyCollection: {
     method: 'POST',
     path: '/v1/collections/:name/apply',
+    slow: SLOW.targetCheck,
     summary: 'Make a collection match these objects, atomically',
     description:
       'With `plan`, the answer is a conflict unless that plan still holds. Each change needs the same permission as by hand.',

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { nameSchema } from '../model/names.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
+import { SLOW } from './slow-work.ts';
 
 /** The result of probing the path to one other host. */
 const pathProbeSchema = z.object({
@@ -32,6 +33,7 @@ export const HOST_NETWORK_ROUTES = routeTable('hosts', {
   checkNetwork: {
     method: 'GET',
     path: '/v1/hosts/:name/networks/:network/check',
+    slow: SLOW.probes,
     summary: 'Find out whether a host reaches all others over a network, and with which packets',
     description:
       'The host sends pings to the addresses that the other hosts have on the network. On a VLAN it also looks for the router, duplicate addresses and other DHCP servers.',

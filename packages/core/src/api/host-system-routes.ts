@@ -9,6 +9,7 @@ import { flakeRefSchema, nameSchema } from '../model/names.ts';
 import { systemPathSchema } from '../model/rollout/rollout-host.ts';
 import { routeTable } from './route.ts';
 import { READ } from './route-errors.ts';
+import { SLOW } from './slow-work.ts';
 
 const nameParams = z.strictObject({ name: nameSchema });
 const generationNumber = z.coerce.number().int().min(1).max(1_000_000_000);
@@ -110,6 +111,7 @@ export const HOST_SYSTEM_ROUTES = routeTable('hosts', {
   compareSystems: {
     method: 'GET',
     path: '/v1/hosts/:name/differences',
+    slow: SLOW.comparison,
     summary: 'Compare the running system of a host with a flake, or two of its generations',
     description:
       'With `flake`, the host builds its configuration and compares its running system with it. With `from`, it compares ' +
@@ -123,6 +125,7 @@ export const HOST_SYSTEM_ROUTES = routeTable('hosts', {
   getHostDrift: {
     method: 'GET',
     path: '/v1/hosts/:name/drift',
+    slow: SLOW.evaluation,
     summary: 'Find out whether the system of a host matches its flake, and whether a reboot is pending',
     description: 'The host evaluates its configuration and builds nothing.',
     access: { action: 'govern', resource: 'host', verb: 'compare' },

@@ -11,6 +11,7 @@ import { installFields, installSchema } from '../model/netboot/install.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, readQuerySchema } from './schemas.ts';
+import { SLOW } from './slow-work.ts';
 
 /**
  * A machine that runs the installer. Only its public key (`peerId`) is authenticated: it reports everything else
@@ -77,6 +78,7 @@ export const NETBOOT_ROUTES = routeTable('hosts', {
   startDiscovery: {
     method: 'POST',
     path: '/v1/discovery',
+    slow: SLOW.evaluation,
     summary: 'Build an installer, and let unknown machines boot it for a while',
     access: { action: 'govern', resource: 'bootimage', verb: 'discover' },
     body: z.strictObject({
@@ -100,6 +102,7 @@ export const NETBOOT_ROUTES = routeTable('hosts', {
   acceptMachine: {
     method: 'PUT',
     path: '/v1/installs/:name',
+    slow: SLOW.evaluation,
     summary: 'Install a discovered machine, and let it join under this name',
     description: 'A boot server first evaluates the configuration, which may take minutes.',
     access: { action: 'govern', resource: 'install', verb: 'accept' },

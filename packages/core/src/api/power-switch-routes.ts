@@ -5,6 +5,7 @@ import { nameSchema } from '../model/names.ts';
 import { routeTable } from './route.ts';
 import { CHANGE } from './route-errors.ts';
 import { changeResponseSchema } from './schemas.ts';
+import { SLOW } from './slow-work.ts';
 
 const params = z.strictObject({ name: nameSchema });
 const EDIT_ERRORS = [...CHANGE, 'N3X_NOT_FOUND', 'N3X_VERSION'] as const;
@@ -45,6 +46,7 @@ export const POWER_SWITCH_ROUTES = routeTable('hosts', {
   getPowerSwitch: {
     method: 'GET',
     path: '/v1/hosts/:name/power-switch',
+    slow: SLOW.bmc,
     summary: 'Show whether a host has power',
     description: 'It needs no quorum. With Wake-on-LAN, the power of an unreachable host is unknown.',
     access: { action: 'read', resource: 'host', verb: 'get' },
@@ -58,6 +60,7 @@ export const POWER_SWITCH_ROUTES = routeTable('hosts', {
   switchHostOn: {
     method: 'POST',
     path: '/v1/hosts/:name/power-switch/on',
+    slow: SLOW.bmc,
     summary: 'Switch a host on',
     description: 'It needs no quorum. `pxe` needs IPMI, and the action `host.powercycle`.',
     access: { action: 'operate', resource: 'host', verb: 'poweron' },
@@ -69,6 +72,7 @@ export const POWER_SWITCH_ROUTES = routeTable('hosts', {
   switchHostOff: {
     method: 'POST',
     path: '/v1/hosts/:name/power-switch/off',
+    slow: SLOW.bmc,
     summary: 'Cut the power of a host, without a shutdown',
     description: POWER_CUT_DESCRIPTION,
     access: { action: 'govern', resource: 'host', verb: 'powercut' },
@@ -80,6 +84,7 @@ export const POWER_SWITCH_ROUTES = routeTable('hosts', {
   cycleHost: {
     method: 'POST',
     path: '/v1/hosts/:name/power-switch/cycle',
+    slow: SLOW.bmc,
     summary: 'Cut the power of a host, and switch it on again',
     description: POWER_CUT_DESCRIPTION,
     access: { action: 'govern', resource: 'host', verb: 'powercycle' },

@@ -32,6 +32,14 @@ export interface Access {
   readonly anywhere?: true;
 }
 
+/** Work that may take much longer than a request usually does. */
+export interface SlowWork {
+  /** Default time limit. */
+  readonly seconds: number;
+  /** What the host does meanwhile, for progress lines and timeouts. */
+  readonly doing: string;
+}
+
 /** One operation of the API. The server, the client and the OpenAPI document all follow from it. */
 export interface Route {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
@@ -46,6 +54,11 @@ export interface Route {
   readonly access: Access;
   /** Set if it takes `dryRun=true`. Its handler must then have no effect except its commands. */
   readonly dryRun?: true;
+  /**
+   * Set if the answer may wait for Nix, restic or the like. Clients and forwarding hosts then give one attempt all the
+   * time, because another would only begin the work again.
+   */
+  readonly slow?: SlowWork;
   readonly params?: z.ZodObject;
   readonly query?: z.ZodObject;
   readonly body?: z.ZodObject;

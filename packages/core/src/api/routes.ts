@@ -31,7 +31,7 @@ import { PROGRESS_ROUTES } from './progress-routes.ts';
 import { PROJECT_ROUTES } from './project-routes.ts';
 import { REVISION_ROUTES } from './revision-routes.ts';
 import { ROLLOUT_ROUTES } from './rollout-routes.ts';
-import type { Route } from './route.ts';
+import type { Route, SlowWork } from './route.ts';
 import { SECRET_ROUTES } from './secret-routes.ts';
 import { SERVICE_ROUTES } from './service-routes.ts';
 import { SET_ROUTES } from './set-routes.ts';
@@ -90,6 +90,13 @@ export const ROUTES = {
 
 /** Name of a route. */
 export type OperationId = keyof typeof ROUTES;
+
+/** What makes a route slow; `undefined` if it is not. */
+export type RouteSlowWork<Id extends OperationId> = Id extends SlowOperation ? SlowWork : undefined;
+/** Name of a slow route. */
+export type SlowOperation = {
+  [Id in OperationId]: (typeof ROUTES)[Id] extends { readonly slow: SlowWork } ? Id : never;
+}[OperationId];
 
 /** The schema of a route's parameters, query or body; `undefined` if the route has none. */
 type SchemaOf<Id extends OperationId, Key extends 'params' | 'query' | 'body'> = (typeof ROUTES)[Id] extends {

@@ -24,6 +24,11 @@ export const REQUEST_ID_HEADER = 'n3x-request-id';
 export const TRACE_ID_HEADER = 'n3x-trace-id';
 /** Header with the time, in ms, within which the server must answer. */
 export const TIMEOUT_HEADER = 'n3x-timeout-ms';
+/**
+ * In a slow request, this header asks for interim answers with the status 102. In those it has the last line that Nix
+ * has printed, percent-encoded.
+ */
+export const PROGRESS_HEADER = 'n3x-progress';
 /** Time, in ms, within which the server answers when the request sets none. */
 export const DEFAULT_TIMEOUT_MS = 10_000;
 /** Protocol name of the `Upgrade` that opens a console. */

@@ -6,6 +6,7 @@ import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
+import { SLOW } from './slow-work.ts';
 
 /** A secret as clients see it. It reveals nothing about the value, not even its size. */
 export const secretViewSchema = z.object({
@@ -91,6 +92,7 @@ export const SECRET_ROUTES = routeTable('secrets', {
   setSecret: {
     method: 'PUT',
     path: '/v1/secrets/:name',
+    slow: SLOW.targetCheck,
     summary: 'Create a secret, or give it a new value',
     access: { action: 'write', resource: 'secret', verb: 'set' },
     description:

@@ -18,6 +18,7 @@ import { noteShape } from './note-schemas.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
+import { SLOW } from './slow-work.ts';
 import { ARCHIVE_MEDIA_TYPE, IMPORT_UPGRADE } from './vm-archive.ts';
 
 /** A backup in a repository. */
@@ -133,6 +134,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
   addBackupTarget: {
     method: 'PUT',
     path: '/v1/backup-targets/:name',
+    slow: SLOW.repository,
     summary: 'Add a backup target',
     description:
       'The host opens the repository with the key, and creates it if it is missing. Without a key, n3x generates one, or takes the one that it has kept for this repository.',
@@ -146,6 +148,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
   setBackupTarget: {
     method: 'POST',
     path: '/v1/backup-targets/:name/settings',
+    slow: SLOW.repository,
     summary: 'Change the key or the login of a backup target, or whether its key opens the secrets',
     access: { action: 'govern', resource: 'backuptarget', verb: 'set' },
     params: targetParams,
@@ -167,6 +170,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
   rotateBackupKey: {
     method: 'POST',
     path: '/v1/backup-targets/:name/rotate',
+    slow: SLOW.repository,
     summary: 'Give the repository of a backup target a new key',
     description: 'The target keeps the new key itself. The leader then removes the former key from the repository.',
     access: { action: 'govern', resource: 'backuptarget', verb: 'rotate' },
@@ -247,6 +251,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
   listBackups: {
     method: 'GET',
     path: '/v1/backups',
+    slow: SLOW.repository,
     summary: 'List the backups in the repositories',
     description: 'Backups of other clusters are for admins only. `problems` names the targets that could not be read.',
     access: { action: 'read', resource: 'backup', verb: 'list', anywhere: true },
@@ -269,6 +274,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
   getBackupManifest: {
     method: 'GET',
     path: '/v1/backups/manifest',
+    slow: SLOW.repository,
     summary: 'Show the spec and the volumes of the VM in a backup',
     access: { action: 'write', resource: 'backup', verb: 'restore', anywhere: true },
     query: backupRefSchema,
@@ -278,6 +284,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
   restoreBackup: {
     method: 'POST',
     path: '/v1/backups/restore',
+    slow: SLOW.repository,
     summary: 'Start restoring a VM from a backup',
     description:
       'It also needs everything that creating this VM needs. `creates.leftOut` of the job names the settings that the cluster cannot keep. ' +
@@ -291,6 +298,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
   testBackup: {
     method: 'POST',
     path: '/v1/backups/test',
+    slow: SLOW.repository,
     summary: 'Start a job that boots a backup without a network',
     access: { action: 'write', resource: 'backup', verb: 'test', anywhere: true },
     body: backupRefSchema.extend({ host: newVmFields.host, pool: newVmFields.pool }),
@@ -300,6 +308,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
   verifyBackup: {
     method: 'POST',
     path: '/v1/backups/verify',
+    slow: SLOW.repository,
     summary: 'Start a job that checks a repository and reads one backup',
     access: { action: 'operate', resource: 'backup', verb: 'verify', anywhere: true },
     body: backupRefSchema,
@@ -309,6 +318,7 @@ export const VM_BACKUP_ROUTES = routeTable('backups', {
   deleteBackup: {
     method: 'POST',
     path: '/v1/backups/delete',
+    slow: SLOW.repository,
     summary: 'Start a job that deletes one backup',
     access: { action: 'write', resource: 'backup', verb: 'delete', anywhere: true },
     body: backupRefSchema.extend({

@@ -12,6 +12,7 @@ export interface Input<Id extends OperationId> {
   readonly params?: RouteParams<Id> & Record<string, string>;
   readonly query?: Partial<RouteQuery<Id>> & QueryValues;
   readonly body?: RouteBodyInput<Id>;
+  /** Default: 10 s, or the time limit of a slow route. */
   readonly timeoutMs?: number;
   /** Only asks what the request would do. */
   readonly dryRun?: true;
@@ -26,9 +27,6 @@ export interface Input<Id extends OperationId> {
  * quorum.
  */
 export const LOCAL = { consistency: 'stale' } as const;
-
-/** The time limit of a request that reads a backup repository. */
-export const LONG_TIMEOUT = { timeoutMs: 180_000 } as const;
 
 /** Sends a request, and returns the unread answer. */
 export function send<Id extends OperationId>(id: Id, input: Input<Id>, signal?: AbortSignal): Promise<Response> {

@@ -1,5 +1,5 @@
 /** The forms that add a backup target, and that rotate its key. The target keeps its key and its login itself. */
-import { call, LONG_TIMEOUT } from '../api/client.ts';
+import { call } from '../api/client.ts';
 import { checkPassword, NAME, passwordFields } from './common-fields.ts';
 import { commandLine, type Field, type Form, step, type Values } from './form.ts';
 
@@ -70,7 +70,7 @@ export async function addTarget(): Promise<Form> {
         step(
           commandLine('backup target create', [name, repository], flags),
           'addBackupTarget',
-          () => ({ ...LONG_TIMEOUT, params: { name }, body: body() }),
+          () => ({ params: { name }, body: body() }),
           () => ({
             effects: ['The dry run does not open the repository.'],
             warnings: hasPassword ? ['Write the password down. Nothing can be restored without it.'] : [],
@@ -96,11 +96,7 @@ export async function rotateTarget(name: string): Promise<Form> {
           return { warnings: ['Write the password down. The former key will no longer open the backups.'] };
         },
         run: async ({ signal }) => {
-          await call(
-            'rotateBackupKey',
-            { ...LONG_TIMEOUT, params: { name }, body: { key: typedPassword(values) } },
-            signal,
-          );
+          await call('rotateBackupKey', { params: { name }, body: { key: typedPassword(values) } }, signal);
           return [];
         },
       },

@@ -1,7 +1,6 @@
 /** The forms that make and restore backups. */
 import { nameInProject } from '@n3x/cli/sdk/requests/project-name';
 import type { BackupView } from '@n3x/core/api/vm-backup-routes';
-import { LONG_TIMEOUT } from '../api/client.ts';
 import { vms } from '../live/vms.ts';
 import { hostField, NAME, optionsOf, QUIESCE, quiesceFlag } from './common-fields.ts';
 import { checked, commandLine, type Field, type Form, step, type Values } from './form.ts';
@@ -64,7 +63,7 @@ export function restoreBackup({ id, vm, target, atMs }: BackupView): Form {
         step(
           commandLine('backup restore', [backup], { target, as, inPlace, to, start }),
           'restoreBackup',
-          () => ({ ...LONG_TIMEOUT, body }),
+          () => ({ body }),
           ({ job }) => ({ effects: [`${restoredName(values)} ${effect} on ${job.host}.`] }),
         ),
       ];

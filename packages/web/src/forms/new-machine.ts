@@ -1,7 +1,6 @@
 /** The form that accepts a machine that has booted from the network and waits to be installed as a host. */
 import type { Discovered } from '@n3x/core/api/netboot-routes';
 import { diskText } from '@n3x/core/model/host/hardware-text';
-import { LONG_TIMEOUT } from '../api/client.ts';
 import { NAME } from './common-fields.ts';
 import { commandLine, type Form, type Option, step } from './form.ts';
 
@@ -26,7 +25,6 @@ export function acceptMachine({ code, disks }: Discovered): Form {
         commandLine('host accept', [code], { name, class: className, flake, wipe: serial && `main=${serial}` }),
         'acceptMachine',
         () => ({
-          ...LONG_TIMEOUT,
           params: { name },
           body: {
             machine: code,

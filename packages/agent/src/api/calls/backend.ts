@@ -34,6 +34,7 @@ import type { Compared, Comparison, SystemFacts } from '../../drivers/system/ins
 import type { HostMeter } from '../../drivers/usage/usage-meter.ts';
 import type { Adoptable, AdoptionSource } from '../../drivers/vm/adoption.ts';
 import type { BootServer } from '../../netboot/boot-server.ts';
+import type { NixCallContext } from '../../nix/nix-calls.ts';
 import type { SourceKeeper } from '../../nix/source-keeper.ts';
 import type { UsageHistory } from '../../observe/history/usage-history.ts';
 import type { HostMetrics } from '../../observe/metrics/scope.ts';
@@ -84,7 +85,7 @@ export interface HostAdoption {
   /** MicroVMs that n3x does not manage. */
   found(): Promise<FoundVmView[]>;
   /** An adoptable microVM: its flake, its process and its resource needs. */
-  adoptable(name: string, source: AdoptionSource): Promise<Adoptable>;
+  adoptable(name: string, source: AdoptionSource, nix: NixCallContext): Promise<Adoptable>;
   /** Remains of deleted microVMs. `interfaces` are in use by VMs of this host. */
   orphans(interfaces: ReadonlySet<string>): Promise<OrphanView[]>;
   /** Volumes that another cluster or another host left here. */
@@ -99,12 +100,12 @@ export interface HostAdoption {
    * Starts to manage a microVM as `vm` without touching its process, unless it is managed already. Examines it first if
    * `examined` is absent.
    */
-  adopt(vm: DriverVm, examined?: Adoptable): Promise<void>;
+  adopt(vm: DriverVm, examined: Adoptable | undefined, nix: NixCallContext): Promise<void>;
   /**
    * Checks that these places of a VM (images and shares that its Nix code declares) can become volumes. `mib` is the
    * size of an image, or of the content of a share.
    */
-  measure(name: string, places: readonly DataPlace[]): Promise<{ path: string; mib: number }[]>;
+  measure(name: string, places: readonly DataPlace[], signal: AbortSignal): Promise<{ path: string; mib: number }[]>;
   /** Stops managing a VM, whose process keeps running. */
   release(name: string, uid: string): Promise<void>;
 }
@@ -132,8 +133,8 @@ export interface HostSystems {
   /** Empty when nothing is known of the rollout here. */
   log(options: RolloutLogOptions): Readable;
   generations(): Promise<Omit<GenerationsView, 'host'>>;
-  compare(what: Comparison, signal: AbortSignal): Promise<Compared>;
-  facts(flake: string | undefined, signal: AbortSignal): Promise<SystemFacts>;
+  compare(what: Comparison, nix: NixCallContext): Promise<Compared>;
+  facts(flake: string | undefined, nix: NixCallContext): Promise<SystemFacts>;
 }
 
 /** The daemon from the API server's point of view. Methods reject with `N3xError`. */

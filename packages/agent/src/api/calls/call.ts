@@ -1,6 +1,15 @@
 /** One request inside a handler: its validated input, and access to the daemon. */
 
-import type { BriefResult, OperationId, RouteBody, RouteParams, RouteQuery, RouteResult } from '@n3x/core/api/routes';
+import type {
+  BriefResult,
+  OperationId,
+  RouteBody,
+  RouteParams,
+  RouteQuery,
+  RouteResult,
+  RouteSlowWork,
+  SlowOperation,
+} from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
@@ -12,10 +21,12 @@ import { harmsOf, mayHarm } from '@n3x/core/notes/harms';
 import { callerOf } from '../../access/authenticator.ts';
 import type { Caller } from '../../access/caller.ts';
 import { abortWhenClosed, abortWhenGone, requestIdOf, timeoutOf } from '../../http/request-options.ts';
+import type { NixCallContext } from '../../nix/nix-calls.ts';
 import type { ApiBackend, RequestOptions } from './backend.ts';
 import { type DryRun, inSlices } from './dry-run.ts';
 import type { ApiRequest, Reply } from './exchange.ts';
 import { hideFormerProjects, isPast, type Moment, pastState } from './past-state.ts';
+import { ProgressLines, wantsProgress } from './progress-lines.ts';
 import { stateAsSeen } from './sight.ts';
 import { withSuggestion } from './unknown-object.ts';
 
@@ -31,6 +42,7 @@ export class Call<Id extends OperationId = OperationId> {
   readonly params: RouteParams<Id>;
   readonly query: RouteQuery<Id>;
   readonly body: RouteBody<Id>;
+  readonly slow: RouteSlowWork<Id>;
   /** Time limit for the answer, in ms. */
   readonly timeoutMs: number;
   /** Set if the request must change nothing. */
@@ -50,7 +62,13 @@ export class Call<Id extends OperationId = OperationId> {
     backend: ApiBackend,
     request: ApiRequest,
     reply: Reply,
-    input: { params: RouteParams<Id>; query: RouteQuery<Id>; body: RouteBody<Id>; accepted: readonly string[] },
+    input: {
+      params: RouteParams<Id>;
+      query: RouteQuery<Id>;
+      body: RouteBody<Id>;
+      slow: RouteSlowWork<Id>;
+      accepted: readonly string[];
+    },
     dryRun?: DryRun,
   ) {
     this.dryRun = dryRun;
@@ -63,7 +81,8 @@ export class Call<Id extends OperationId = OperationId> {
     this.query = input.query;
     this.body = input.body;
     this.#accepted = input.accepted;
-    this.timeoutMs = timeoutOf(request.raw.headers);
+    this.slow = input.slow;
+    this.timeoutMs = timeoutOf(request.raw.headers, input.slow);
   }
 
   /** Aborts when the client disconnects before its answer. */
@@ -220,6 +239,17 @@ export class Call<Id extends OperationId = OperationId> {
       throw withSuggestion(this.backend.state(), error);
     }
   }
+}
+
+/** The request of any slow route, without its input. Work that may take long asks for this, so its route must say so. */
+export type SlowCall = Pick<
+  Call<SlowOperation>,
+  'slow' | 'backend' | 'caller' | 'reply' | 'stateNow' | 'stateFor' | 'timeoutMs' | 'signal'
+>;
+
+/** For the Nix that a request starts: it ends when the client leaves, and the client can see its output. */
+export function nixContextOf({ signal, reply }: SlowCall): NixCallContext {
+  return wantsProgress(reply.raw) ? { signal, log: new ProgressLines(reply.raw) } : { signal };
 }
 
 /** Handler of a route that returns one JSON document. */

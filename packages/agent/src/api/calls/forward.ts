@@ -2,11 +2,14 @@
 import { request as httpRequest, type IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { errorResponseSchema, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
+import type { SlowWork } from '@n3x/core/api/route';
+import { errorResponseSchema, PROGRESS_HEADER, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import { callerOf } from '../../access/authenticator.ts';
 import { withDeadline } from '../../base/waiting.ts';
+import { TIMEOUT_MS_RANGE } from '../../http/request-options.ts';
 import type { ApiRequest, Reply } from './exchange.ts';
+import { sendProgress, wantsProgress } from './progress-lines.ts';
 
 /**
  * Sends the same request, which has no body, through `tunnel` and streams the answer back. Rejects with
@@ -42,18 +45,32 @@ export async function forwardRequest(
 /** Maximum size in bytes of a buffered answer from another host. */
 const ANSWER_BYTES_MAX = 8 * 1_048_576;
 
+/** Time limit in ms of slow work for a client that asks for the longest time limit, which cannot say "more". */
+const SLOW_WORK_MS_MAX = 24 * 3_600_000;
+
+/** A slow request that is forwarded: its work, and the answer that its client waits for. */
+export interface SlowForward {
+  readonly work: SlowWork;
+  readonly reply: Reply;
+}
+
 /**
  * Sends the same request, including body and request id, through `tunnel` and returns the JSON document of the answer.
- * Rejects with the error from the other host, or like {@link forwardRequest}.
+ * Rejects with the error from the other host, or like {@link forwardRequest}. With `slow`, the other host's progress
+ * reaches the client, and its work ends when the client leaves.
  */
 export async function askHost(
   tunnel: Duplex,
   request: ApiRequest,
   timeoutMs: number,
   hostName: string,
+  slow?: SlowForward,
 ): Promise<unknown> {
+  const leave = (): void => void tunnel.destroy();
+  slow?.reply.raw.once('close', leave);
   try {
-    const answer = await firstAnswer(tunnel, request, timeoutMs, JSON.stringify(request.body ?? {}));
+    if (slow?.reply.raw.destroyed) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
+    const answer = await firstAnswer(tunnel, request, timeoutMs, { body: JSON.stringify(request.body ?? {}), slow });
     return await documentOf(answer);
   } catch (cause) {
     if (cause instanceof N3xError) throw cause;
@@ -62,6 +79,7 @@ export async function askHost(
       cause,
     });
   } finally {
+    slow?.reply.raw.off('close', leave);
     tunnel.destroy();
   }
 }
@@ -123,15 +141,23 @@ export async function upgradeThrough(
   }
 }
 
+/** What differs from the client's own request. */
+interface Forwarded {
+  readonly body?: string;
+  readonly path?: string | undefined;
+  readonly method?: string | undefined;
+  readonly slow?: SlowForward | undefined;
+}
+
 /** Sends a request in the name of the same caller, and waits for the head of the answer. */
 export async function firstAnswer(
   tunnel: Duplex,
   request: ApiRequest,
   timeoutMs: number,
-  body?: string,
-  path = request.raw.url,
-  method = request.raw.method,
+  { body, path = request.raw.url, method = request.raw.method, slow }: Forwarded = {},
 ): Promise<IncomingMessage> {
+  const progressTo = slow !== undefined && wantsProgress(slow.reply.raw) ? slow.reply.raw : undefined;
+  const waitMs = slow !== undefined && timeoutMs === TIMEOUT_MS_RANGE[1] ? SLOW_WORK_MS_MAX : timeoutMs;
   return await new Promise<IncomingMessage>((resolve, reject) => {
     const outgoing = httpRequest({
       createConnection: () => tunnel,
@@ -144,14 +170,19 @@ export async function firstAnswer(
         connection: body === undefined ? 'close' : 'keep-alive',
         ...callerOf(request.raw).forwardingHeaders(),
         [TIMEOUT_HEADER]: String(timeoutMs),
+        ...(progressTo === undefined ? {} : { [PROGRESS_HEADER]: 'yes' }),
         ...(body === undefined || method === 'GET' ? {} : bodyHeaders(request, body)),
       },
     });
     const timer = setTimeout(() => {
-      const message = `the other host did not answer within ${timeoutMs} ms`;
+      const hint = slow === undefined ? '' : `. If ${slow.work.doing} takes longer, give a longer --timeout`;
+      const message = `the other host did not answer within ${waitMs} ms${hint}`;
       const outcome = method === 'GET' ? 'none' : 'unknown';
       outgoing.destroy(new N3xError('N3X_TIMEOUT', message, { details: { outcome } }));
-    }, timeoutMs);
+    }, waitMs);
+    outgoing.on('information', ({ headers: { [PROGRESS_HEADER]: line } }) => {
+      if (progressTo !== undefined && typeof line === 'string') sendProgress(progressTo, line);
+    });
     outgoing.once('response', (answer) => {
       clearTimeout(timer);
       resolve(answer);

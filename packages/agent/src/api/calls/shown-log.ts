@@ -3,7 +3,8 @@ import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { HIDDEN, hideLogins } from '@n3x/core/base/hidden';
 import type { Owner } from '@n3x/core/model/vm/fields/private-values';
-import type { Call } from './call.ts';
+import type { Caller } from '../../access/caller.ts';
+import type { Reply } from './exchange.ts';
 
 /** Nix quotes the numbered lines around an error, which may be the text of a module. */
 const EXCERPT = /^((?:\p{Cc}\[[\d;]*m|[ \t])*\d+\| ).+/gmu;
@@ -12,14 +13,19 @@ const LINE_MAX = 65_536;
 
 /** Sends a log without the logins in URLs, and without quoted source code unless the caller may see that of `owner`. */
 export async function sendBuildLog(
-  { caller, reply }: Pick<Call, 'caller' | 'reply'>,
+  { caller, reply }: { readonly caller: Caller; readonly reply: Reply },
   log: Readable,
   owner?: Owner,
 ): Promise<void> {
   if (caller.seesPrivateOf(undefined) && caller.seesPrivateOf(owner)) return await pipeline(log, reply.raw);
   const shown = (lines: string): string =>
-    caller.seesPrivateOf(owner) ? hideLogins(lines) : hideLogins(lines).replace(EXCERPT, `$1${HIDDEN}`);
+    caller.seesPrivateOf(owner) ? hideLogins(lines) : withoutPrivateText(lines);
   await pipeline(log, (chunks) => inLines(chunks, shown), reply.raw);
+}
+
+/** Hides the logins and the quoted source code in whole lines of Nix. */
+export function withoutPrivateText(lines: string): string {
+  return hideLogins(lines).replace(EXCERPT, `$1${HIDDEN}`);
 }
 
 /** Passes a log through `shown` in whole lines, because a chunk may end in the middle of a password. */

@@ -20,7 +20,7 @@ import { z } from 'zod';
 import { handOverText } from '../../drivers/microvm/host-units.ts';
 import type { Adoptable } from '../../drivers/vm/adoption.ts';
 import { vmView } from '../../views/views.ts';
-import type { Call } from '../calls/call.ts';
+import { type Call, nixContextOf } from '../calls/call.ts';
 import { condition } from '../calls/change.ts';
 import { readInput } from '../calls/problems.ts';
 import { knownVm } from '../calls/unknown-object.ts';
@@ -137,7 +137,7 @@ async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { 
   }
   const { vm, flake, attribute } = call.body;
   const attributes = attribute === undefined ? [vm, call.params.name] : [attribute];
-  const examined = await call.backend.adoption.adoptable(vm, { ref: flake, attributes });
+  const examined = await call.backend.adoption.adoptable(vm, { ref: flake, attributes }, nixContextOf(call));
   const found = { ...examined, ...examined.resources };
   try {
     return { ...(await proposeAdoption(call, hostId, adoptedSpec(call, found))), examined };
@@ -155,7 +155,7 @@ async function adoptVm(call: Call<'adoptVm'>): Promise<RouteResult<'adoptVm'>> {
   const { changed, index, values, examined } = await recordAdoption(call);
   const state = await call.stateAt(index);
   const vm = knownVm(state, call.body.vm);
-  await call.backend.adoption.adopt(driverVm(vm, Number(values?.['epoch'])), examined);
+  await call.backend.adoption.adopt(driverVm(vm, Number(values?.['epoch'])), examined, nixContextOf(call));
   const notes = [...fixedFlakeNotes(vm.name, vm.spec), ...(examined?.isAutostarted ? [autostartNote(vm.name)] : [])];
   return { vm: vmView(state, vm), changed, index, ...noteFields(notes) };
 }

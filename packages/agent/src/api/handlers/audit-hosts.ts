@@ -94,7 +94,7 @@ export async function* localProof(call: AuditCall): AsyncGenerator<AuditProof> {
 async function* ask({ backend, request, signal }: AuditCall, host: Host, path: string): AsyncGenerator<unknown> {
   const tunnel = await openTunnel(backend, { type: 'there', hostId: host.id, hostName: host.name }, REACH_MS, '');
   try {
-    const answer = await firstAnswer(tunnel, request, ANSWER_MS, undefined, path);
+    const answer = await firstAnswer(tunnel, request, ANSWER_MS, { path });
     // This call throws the error that the answer contains.
     if (answer.statusCode !== 200) await documentOf(answer);
     const chunks = answer.setEncoding('utf8')[Symbol.asyncIterator]();

@@ -28,12 +28,12 @@ import {
   storedKeys,
 } from '../../backups/target-keys.ts';
 import { readFile } from '../../base/disk.ts';
-import type { Call } from '../calls/call.ts';
+import type { Call, SlowCall } from '../calls/call.ts';
 import { serverKeyring } from '../calls/server-keyring.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { withRepository } from './backup-lookup.ts';
 
-type AnyCall = Parameters<typeof withRepository>[0];
+type AnyCall = Omit<SlowCall, 'slow'>;
 
 /** The flags of n3xctl that give the parts, for messages. */
 const FLAGS = {
@@ -99,18 +99,18 @@ async function keyWork(call: AnyCall, restic: KeyWork['restic']): Promise<KeyWor
 }
 
 /** Runs work on the keys of a target, within the limits of {@link withRepository}. */
-function withKeys<T>(call: AnyCall, target: Target, run: (work: KeyWork) => Promise<T>): Promise<T> {
+function withKeys<T>(call: SlowCall, target: Target, run: (work: KeyWork) => Promise<T>): Promise<T> {
   return withRepository(call, target, async (restic) => await run(await keyWork(call, (other) => restic.on(other))));
 }
 
 /** Returns the public key (age recipient) for the secrets in the repository of a target that has only files. */
-export async function recipientOf(call: AnyCall, { name, settings }: Target): Promise<string> {
+export async function recipientOf(call: SlowCall, { name, settings }: Target): Promise<string> {
   return (await secretsKey(await withRepository(call, { name, settings, values: {} }, masterKeyOf))).recipient;
 }
 
 /** Opens or creates the repository of a new target, and returns the draft for its command. */
 export async function openNewTarget(
-  call: AnyCall,
+  call: SlowCall,
   { name, settings }: Target,
   values: TargetValues = {},
   opensSecrets = true,
@@ -142,7 +142,7 @@ export function earlierChange(
 
 /** Tries a change of a target's keys on its repository, and commits it unless all stays as it is. */
 export async function changeKeys(
-  call: AnyCall & Pick<Call, 'change'>,
+  call: SlowCall & Pick<Call, 'change'>,
   target: BackupTarget,
   change: KeyChange,
   presentKey?: Buffer,
@@ -158,7 +158,7 @@ export async function changeKeys(
  * Tries a new value of a secret on the backup targets that read it as a file. Rejects if it is their key, and does not
  * open them. Returns a harm for each login that does not work.
  */
-export async function tryOnTargets(call: AnyCall, name: string, value: Buffer): Promise<Note[]> {
+export async function tryOnTargets(call: SlowCall, name: string, value: Buffer): Promise<Note[]> {
   const notes: Note[] = [];
   for (const { target, part } of targetsUsing(call.stateNow(), name)) {
     try {
@@ -215,7 +215,7 @@ async function revealBackupKey(call: Call<'revealBackupKey'>): Promise<RouteResu
 }
 
 /** Returns the harm of a rotation for the other clusters that have backups in the repository. */
-async function sharedKeyNotes(call: AnyCall, target: BackupTarget): Promise<Note[]> {
+async function sharedKeyNotes(call: SlowCall, target: BackupTarget): Promise<Note[]> {
   const { stored } = await withRepository(call, target, listStored);
   const others = [...new Set(stored.flatMap((one) => (isOwn(call.stateNow(), one) ? [] : one.cluster)))];
   // The backups of the original count as a restored cluster's own.

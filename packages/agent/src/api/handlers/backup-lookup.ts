@@ -15,10 +15,8 @@ import type { Listing, StoredBackup } from '@n3x/core/model/backup/stored-backup
 import { DEFAULT_PROJECT, projectOf, qualifiedName } from '@n3x/core/model/vm/vm-name';
 import { listStored } from '../../backups/catalog.ts';
 import type { Restic } from '../../backups/restic.ts';
-import type { Call } from '../calls/call.ts';
+import type { SlowCall } from '../calls/call.ts';
 import { unknownObject } from '../calls/unknown-object.ts';
-
-type AnyCall = Pick<Call, 'backend' | 'caller' | 'stateNow' | 'stateFor' | 'timeoutMs' | 'signal'>;
 
 /** Maximum number of requests that run restic on one target at the same time. Each run needs memory to derive its key. */
 const RUNS_MAX = 4;
@@ -51,7 +49,7 @@ export function oneTarget(state: ClusterState, name: string | undefined): Backup
  * the target is too busy, and `N3X_DRIVER` if the time runs out.
  */
 export async function withRepository<T>(
-  call: AnyCall,
+  call: SlowCall,
   target: Restic['target'],
   work: (restic: Restic) => Promise<T>,
 ): Promise<T> {
@@ -78,7 +76,7 @@ export async function withRepository<T>(
  * Whether the caller may see a backup. Only admins see the backups of another cluster, or of a deleted project, because
  * a project that has the same name here and now has other members.
  */
-function maySee(call: AnyCall, backup: StoredBackup): boolean {
+function maySee(call: SlowCall, backup: StoredBackup): boolean {
   const state = call.stateNow();
   return isOwn(state, backup) && isOfCurrentProject(state, backup)
     ? call.caller.seesIn('backup', projectOf(backup.vm))
@@ -90,7 +88,7 @@ function maySee(call: AnyCall, backup: StoredBackup): boolean {
  * a message and `unread` has its name. Rejects when no target answers.
  */
 export async function visibleBackups(
-  call: AnyCall,
+  call: SlowCall,
   target: string | undefined,
 ): Promise<{ found: StoredBackup[]; problems: string[]; unread: string[] }> {
   const targets = targetsFor(call.stateNow(), target);
@@ -130,7 +128,7 @@ export interface FoundBackup extends StoredBackup {
 
 /** The backup with this id, or the newest one of this VM. The caller needs `action` in the backup's project. */
 export async function findBackup(
-  call: AnyCall,
+  call: SlowCall,
   action: string,
   { backup, project, target }: BackupSelector,
 ): Promise<FoundBackup> {

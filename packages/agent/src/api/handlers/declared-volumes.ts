@@ -55,7 +55,7 @@ export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteRes
       return await proposeAdoption(call, readInput(measuredSchema, error.details?.['measured']));
     }
   }
-  const measured = await call.backend.adoption.measure(name, places);
+  const measured = await call.backend.adoption.measure(name, places, call.signal);
   try {
     return await proposeAdoption(call, measured);
   } catch (error) {

@@ -35,7 +35,7 @@ async function problemOn(call: AnyCall, host: Host, device: string, limitMs: num
   const tunnel = await openTunnel(call.backend, { type: 'there', hostId: host.id, hostName: host.name }, limitMs, '');
   try {
     const path = `/v1/devices/${device}?check=true`;
-    const answer = firstAnswer(tunnel, call.request, limitMs, '', path, 'GET').then(documentOf);
+    const answer = firstAnswer(tunnel, call.request, limitMs, { method: 'GET', path, body: '' }).then(documentOf);
     return deviceViewSchema.parse(await withDeadline(answer, limitMs, 'the answer', () => undefined)).problem;
   } finally {
     tunnel.destroy();

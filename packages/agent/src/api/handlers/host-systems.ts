@@ -5,7 +5,7 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { driftOf, lastFlake } from '../../views/drift.ts';
-import type { Call } from '../calls/call.ts';
+import { type Call, nixContextOf } from '../calls/call.ts';
 import { forwardTo, remoteHost } from './on-host.ts';
 
 /** `GET /v1/hosts/:name/generations` */
@@ -46,7 +46,7 @@ async function compareSystems(call: Call<'compareSystems'>): Promise<RouteResult
     systemd,
     units,
     packages,
-  } = await call.backend.systems.compare(comparison, call.signal);
+  } = await call.backend.systems.compare(comparison, nixContextOf(call));
   return {
     host: name,
     from,
@@ -64,7 +64,7 @@ async function getHostDrift(call: Call<'getHostDrift'>): Promise<RouteResult<'ge
   const other = await remoteHost(call, name);
   if (other !== undefined) return (await forwardTo(call, other)) as RouteResult<'getHostDrift'>;
   const flake = call.query.flake ?? lastFlake(call.stateNow(), name);
-  return driftOf(call.stateNow(), name, await call.backend.systems.facts(flake, call.signal));
+  return driftOf(call.stateNow(), name, await call.backend.systems.facts(flake, nixContextOf(call)));
 }
 
 /** Handlers for the systems of hosts, by operation id. */

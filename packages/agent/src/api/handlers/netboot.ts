@@ -20,7 +20,7 @@ import { FORWARDED_HEADER } from '../../access/entrance.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { withDeadline } from '../../base/waiting.ts';
 import { serverAddresses } from '../../netboot/boot-script.ts';
-import type { Call } from '../calls/call.ts';
+import { type Call, nixContextOf } from '../calls/call.ts';
 import { documentOf, firstAnswer } from '../calls/forward.ts';
 import { forwardTo } from './on-host.ts';
 import { openTunnel } from './vm-streams.ts';
@@ -33,9 +33,8 @@ const LIST_LIMIT_MS = 5_000;
 async function machinesOn({ backend, request }: AnyCall, { id, name }: Host): Promise<Discovered[]> {
   const tunnel = await openTunnel(backend, { type: 'there', hostId: id, hostName: name }, LIST_LIMIT_MS, '');
   try {
-    const answer = firstAnswer(tunnel, request, LIST_LIMIT_MS, '', '/v1/discovery?consistency=stale', 'GET').then(
-      documentOf,
-    );
+    const list = { method: 'GET', path: '/v1/discovery?consistency=stale', body: '' };
+    const answer = firstAnswer(tunnel, request, LIST_LIMIT_MS, list).then(documentOf);
     return z
       .object({ machines: z.array(discoveredSchema) })
       .parse(await withDeadline(answer, LIST_LIMIT_MS, name, () => undefined)).machines;
@@ -154,7 +153,7 @@ async function startDiscovery(call: Call<'startDiscovery'>): Promise<RouteResult
   if (server.name !== self || netboot === undefined)
     return (await forwardTo(call, server)) as RouteResult<'startDiscovery'>;
   const { flake: locked, name } = await netboot.builds
-    .lock(flake, [call.body.installer], call.signal)
+    .lock(flake, [call.body.installer], nixContextOf(call))
     .catch(throwNixError);
   return await call.change({
     type: 'discoveryStart',
@@ -186,9 +185,9 @@ async function acceptMachine(call: Call<'acceptMachine'>): Promise<RouteResult<'
   const newlyUsed = Object.values(body.files).filter((secret) => clusterUse(state, secret) === undefined);
   call.requireConsent(newlyUsed.flatMap((secret) => knownValueNotes(state, secret)));
   const locked = await netboot.builds
-    .lock(flakeFor(state, body.flake), configurationsOf(name, body.class), call.signal)
+    .lock(flakeFor(state, body.flake), configurationsOf(name, body.class), nixContextOf(call))
     .catch(throwNixError);
-  const layout = await netboot.builds.layout(locked, call.signal).catch(throwNixError);
+  const layout = await netboot.builds.layout(locked, nixContextOf(call)).catch(throwNixError);
   const { changed, index } = await call.command({
     type: 'installAccept',
     ...body,

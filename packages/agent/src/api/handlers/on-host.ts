@@ -1,4 +1,5 @@
 /** Helpers for requests that only the named host can answer. Any other host forwards them, at most once. */
+import { DEFAULT_TIMEOUT_MS } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Host } from '@n3x/core/model/host/host';
 import type { z } from 'zod';
@@ -10,7 +11,7 @@ import { knownHost } from '../calls/unknown-object.ts';
 import { openTunnel } from './vm-streams.ts';
 
 /** The parts of a request that do not depend on its route. */
-type AnyCall = Pick<Call, 'backend' | 'request' | 'timeoutMs' | 'stateFor'>;
+type AnyCall = Pick<Call, 'backend' | 'request' | 'reply' | 'slow' | 'timeoutMs' | 'stateFor'>;
 
 /** Returns the host with this name if the request must be forwarded to it; undefined if it is this host. */
 export async function remoteHost(call: AnyCall, name: string): Promise<Host | undefined> {
@@ -23,8 +24,10 @@ export async function remoteHost(call: AnyCall, name: string): Promise<Host | un
 export async function forwardTo(call: AnyCall, host: Host): Promise<unknown> {
   refuseSecondHop(call, host.name);
   const place = { type: 'there' as const, hostId: host.id, hostName: host.name };
-  const tunnel = await openTunnel(call.backend, place, call.timeoutMs, '');
-  return await askHost(tunnel, call.request, call.timeoutMs, host.name);
+  const { backend, request, reply, slow: work, timeoutMs } = call;
+  // The long time limit of a slow route is for its work, not for reaching its host.
+  const tunnel = await openTunnel(backend, place, work ? Math.min(timeoutMs, DEFAULT_TIMEOUT_MS) : timeoutMs, '');
+  return await askHost(tunnel, request, timeoutMs, host.name, work && { work, reply });
 }
 
 /**

@@ -2,7 +2,7 @@
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { isConfined } from '@n3x/core/machine/user/guarded';
-import type { Call } from '../calls/call.ts';
+import { type Call, nixContextOf } from '../calls/call.ts';
 
 /** `POST /v1/cluster/sources` */
 export async function updateSources(call: Call<'updateSources'>): Promise<RouteResult<'updateSources'>> {
@@ -14,7 +14,7 @@ export async function updateSources(call: Call<'updateSources'>): Promise<RouteR
     await call.command({ type: 'clusterSourcesSet' });
     throw new N3xError('N3X_CONFLICT', 'the cluster has changed during the request: try again');
   }
-  const found = await call.backend.findSources(call.body, call.signal);
+  const found = await call.backend.findSources(call.body, nixContextOf(call));
   const { changed, index } = await call.command({ type: 'clusterSourcesSet', ...found });
   const { sources = {} } = (await call.stateAt(index)).cluster;
   return { changed, index, host: call.backend.local().name, before, sources };

@@ -44,7 +44,7 @@ import { specNotes } from '@n3x/core/notes/spec';
 import { copyNotes } from '@n3x/core/notes/successors';
 import { keptAccessNotes } from '@n3x/core/notes/vm-change';
 import { parseManifest } from '../../backups/archive.ts';
-import type { Call } from '../calls/call.ts';
+import type { Call, SlowCall } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
 import { backupReference, findJob, missingDataNotes, startJob } from './backup-jobs.ts';
 import { type FoundBackup, findBackup, oneTarget, withRepository } from './backup-lookup.ts';
@@ -200,7 +200,9 @@ async function createRestoredVm(
 async function latestSpec(call: RestoreCall, manifest: Manifest, backup?: FoundBackup): Promise<VmSpec> {
   const vm = call.caller.sees('vm', manifest.name) ? call.stateNow().vm(manifest.name) : undefined;
   if (vm !== undefined && (backup !== undefined || vm.uid === manifest.uid)) return vm.spec;
-  return (backup?.newer === undefined ? manifest : await manifestOf(call, backup.newer)).spec;
+  // An import opens no repository.
+  if (backup?.newer === undefined || call.slow === undefined) return manifest.spec;
+  return (await manifestOf(call, backup.newer)).spec;
 }
 
 /** Runs `create` with a manifest that brings back no access which was taken from its VM since, and notes what differs. */
@@ -226,10 +228,7 @@ function withGuestAttribute(call: Pick<Call, 'stateNow'>, manifest: Manifest): M
 }
 
 /** Reads a backup's manifest from its repository. */
-async function manifestOf(
-  call: RestoreCall | Call<'getBackupManifest'>,
-  { target, id, vm }: StoredBackup,
-): Promise<Manifest> {
+async function manifestOf(call: SlowCall, { target, id, vm }: StoredBackup): Promise<Manifest> {
   const text = await withRepository(call, oneTarget(call.stateNow(), target), (restic) =>
     restic.file(id, MANIFEST_FILE),
   );

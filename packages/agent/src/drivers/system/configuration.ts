@@ -9,9 +9,8 @@ import { mkdir, realpath, rm } from '../../base/disk.ts';
 import { childEnvironment, type Exec, exec, type RunResult } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
-import type { BuildLog } from '../../nix/build-log.ts';
 import { readMetadata } from '../../nix/flake-lock.ts';
-import { callNix, type NixOptions } from '../../nix/nix-calls.ts';
+import { callNix, type NixCallContext, type NixOptions } from '../../nix/nix-calls.ts';
 import { classifyNixFailure } from '../../nix/nix-failure.ts';
 import { type SystemPlaces, switcherOf } from './places.ts';
 
@@ -35,12 +34,6 @@ export interface ConfigurationOptions {
   readonly className?: () => string | undefined;
   readonly nix: () => NixOptions;
   readonly exec?: Exec;
-}
-
-/** Where the output of a Nix call is logged, and the signal that aborts the call. */
-export interface NixCallContext {
-  readonly log?: Pick<BuildLog, 'write'>;
-  readonly signal: AbortSignal;
 }
 
 /** The configuration of this host, in any flake. All methods reject with a `DriverFailure`. */

@@ -31,7 +31,7 @@ t.test('the running system is compared with a flake, and generations with each o
   await using host = await twoGenerations();
   await host.addSystem('kernel', 'k2');
   const { inspection } = host.driver;
-  const found = await inspection.compare({ flake: host.flake('kernel') }, signal);
+  const found = await inspection.compare({ flake: host.flake('kernel') }, { signal });
   t.match(found, {
     from: { path: host.path('old') },
     to: { path: host.path('kernel') },
@@ -40,15 +40,17 @@ t.test('the running system is compared with a flake, and generations with each o
     packages: ['nginx 1.3 → 1.6'],
   });
   t.notOk(await exists(join(host.places.directory, 'comparison')), 'the store may give it up again');
-  t.match(await inspection.compare({ from: 2, to: 1 }, signal), {
+  t.match(await inspection.compare({ from: 2, to: 1 }, { signal }), {
     from: { path: host.path('new') },
     packages: { length: 0 },
   });
-  t.match(await inspection.compare({ from: 2 }, signal), { to: { path: host.path('old') } });
-  await t.rejects(inspection.compare({ from: 3 }, signal), { message: 'the host has no generation 3' });
-  await t.rejects(inspection.compare({ flake: 'test:missing' }, signal), { message: /has no nixosConfigurations\.n1/ });
+  t.match(await inspection.compare({ from: 2 }, { signal }), { to: { path: host.path('old') } });
+  await t.rejects(inspection.compare({ from: 3 }, { signal }), { message: 'the host has no generation 3' });
+  await t.rejects(inspection.compare({ flake: 'test:missing' }, { signal }), {
+    message: /has no nixosConfigurations\.n1/,
+  });
   t.match(
-    await inspection.compare({ flake: host.flake('new') }, signal),
+    await inspection.compare({ flake: host.flake('new') }, { signal }),
     { reboot: { length: 0 } },
     'a failure blocks no later one',
   );
@@ -59,12 +61,12 @@ t.test('a host knows what its flake describes without a build', async (t) => {
   const { inspection } = host.driver;
   const running = host.path('old');
   const next = host.path('new');
-  t.same(await inspection.facts(undefined, signal), { running, next, reboot: [], problem: '' });
-  t.match(await inspection.facts(host.flake('kernel'), signal), { wanted: host.path('kernel'), problem: '' });
-  const unknown = await inspection.facts('github:me/missing', signal);
+  t.same(await inspection.facts(undefined, { signal }), { running, next, reboot: [], problem: '' });
+  t.match(await inspection.facts(host.flake('kernel'), { signal }), { wanted: host.path('kernel'), problem: '' });
+  const unknown = await inspection.facts('github:me/missing', { signal });
   t.match(unknown, { running, problem: /^cannot fetch github:me\/missing/ });
   t.equal(unknown.wanted, undefined);
   await host.addSystem('kernel', 'k2');
   await host.link('profiles/system', 'kernel');
-  t.match(await inspection.facts(undefined, signal), { reboot: ['kernel parameters'] });
+  t.match(await inspection.facts(undefined, { signal }), { reboot: ['kernel parameters'] });
 });

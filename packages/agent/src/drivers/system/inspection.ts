@@ -9,6 +9,7 @@ import { describeError } from '@n3x/core/base/errors';
 import { lstat, readdir, readFile, realpath, rm } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
+import type { NixCallContext } from '../../nix/nix-calls.ts';
 import { type ConfigurationOptions, HostConfiguration } from './configuration.ts';
 import { type Differences, kernelOf, rebootReasons } from './differences.ts';
 import { type SystemPlaces, systemsOf } from './places.ts';
@@ -92,10 +93,10 @@ export class SystemInspection {
   }
 
   /** What differs between two systems. */
-  async compare(what: Comparison, signal: AbortSignal): Promise<Compared> {
+  async compare(what: Comparison, nix: NixCallContext): Promise<Compared> {
     const { running } = await systemsOf(this.#places);
     if ('flake' in what) {
-      const comparison = this.#lastComparison.then(() => this.#compareWithFlake(running, what.flake, signal));
+      const comparison = this.#lastComparison.then(() => this.#compareWithFlake(running, what.flake, nix));
       this.#lastComparison = comparison.catch(() => undefined);
       return await comparison;
     }
@@ -104,12 +105,12 @@ export class SystemInspection {
     return await this.#compared(from, to, { booted: from, current: from });
   }
 
-  async #compareWithFlake(running: string, flake: string, signal: AbortSignal): Promise<Compared> {
-    signal.throwIfAborted();
-    const locked = await this.#configuration.revision(flake, { signal });
+  async #compareWithFlake(running: string, flake: string, nix: NixCallContext): Promise<Compared> {
+    nix.signal.throwIfAborted();
+    const locked = await this.#configuration.revision(flake, nix);
     const folder = 'comparison';
     try {
-      const to = await this.#configuration.build(locked, folder, { signal });
+      const to = await this.#configuration.build(locked, folder, nix);
       return { ...(await this.#compared(running, to, this.#places)), flake: locked };
     } finally {
       // Let garbage collection remove the system again. A rollout builds it anyway.
@@ -138,16 +139,16 @@ export class SystemInspection {
   }
 
   /** The systems of the host. With `flake`, also the system that the flake describes. Builds nothing. */
-  async facts(flake: string | undefined, signal: AbortSignal): Promise<SystemFacts> {
+  async facts(flake: string | undefined, nix: NixCallContext): Promise<SystemFacts> {
     const { running, next } = await systemsOf(this.#places);
     const reboot = await rebootReasons({ booted: this.#places.booted, current: next }, next);
     const found = { running, next, reboot, problem: '' };
     if (flake === undefined) return found;
     try {
-      const locked = await this.#configuration.revision(flake, { signal });
-      return { ...found, flake: locked, wanted: await this.#configuration.systemPath(locked, { signal }) };
+      const locked = await this.#configuration.revision(flake, nix);
+      return { ...found, flake: locked, wanted: await this.#configuration.systemPath(locked, nix) };
     } catch (error) {
-      signal.throwIfAborted();
+      nix.signal.throwIfAborted();
       if (!(error instanceof DriverFailure)) throw error;
       return {
         ...found,

@@ -28,7 +28,7 @@ import { Slots } from '../../base/slots.ts';
 import { BUILD_LOG } from '../../nix/build-log.ts';
 import { BuildRoom } from '../../nix/build-room.ts';
 import { Nix } from '../../nix/nix-build.ts';
-import { endStrayBuilds } from '../../nix/nix-calls.ts';
+import { endStrayBuilds, execWithLog, type NixCallContext } from '../../nix/nix-calls.ts';
 import { SourceKeeper } from '../../nix/source-keeper.ts';
 import { serveStore } from '../../nix/store-exchange.ts';
 import { VmDevices } from '../devices/vm-devices.ts';
@@ -323,8 +323,13 @@ export class MicrovmDriver implements DriverPort {
    * The resources of a microVM that n3x does not manage, according to its flake. Rejects with a `DriverFailure` when it
    * cannot be adopted.
    */
-  async adoptable(name: string, source: AdoptionSource = { attributes: [name] }): Promise<Adoptable> {
-    return await this.#adoption().examine(name, source, this.#abort.signal);
+  async adoptable(
+    name: string,
+    source: AdoptionSource = { attributes: [name] },
+    request?: NixCallContext,
+  ): Promise<Adoptable> {
+    const signal = AbortSignal.any([this.#abort.signal, ...(request ? [request.signal] : [])]);
+    return await this.#adoption(request?.log).examine(name, source, signal);
   }
 
   /** Starts to manage an existing microVM as `vm`. */
@@ -393,13 +398,13 @@ export class MicrovmDriver implements DriverPort {
     return { layout: this.#layout, stateDir, gcrootsDir, exec, systemd, runtimeUnits: RUNTIME_UNITS, interfacesDir };
   }
 
-  #adoption(): Adoption {
+  #adoption(log?: NixCallContext['log']): Adoption {
     return new Adoption({
       layout: this.#layout,
       supervisor: this.choice.kind === 'systemd' ? this.#systemd : this.#direct,
       supervisorOf: (marker) => this.#supervisorOf(marker),
       inputHash: (vm) => this.#actions.inputHash(vm),
-      nix: new Nix(this.#settings.nix),
+      nix: new Nix(this.#settings.nix, execWithLog(log)),
     });
   }
 

@@ -1,7 +1,7 @@
 /** `audit verify`: checks that no host has altered its audit log, and prints the result for each host. */
 import type { AuditVerdict } from '@n3x/core/api/audit-routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { type Column, renderTable } from '../../output/table.ts';
 import { ConnectionError } from '../../sdk/errors/connection-error.ts';
@@ -31,9 +31,7 @@ function remarks({ host, gaps, problems, unreached }: AuditVerdict): string[] {
 
 /** Throws if a log has problems, or if a host could not be checked. */
 export async function verify(context: Context): Promise<void> {
-  // A pinned call stays on one host and gets all the time in one attempt, which a large log needs.
-  const limits = { deadline: context.deadline(WAIT_TIMEOUT_MS), pinned: true, signal: context.terminal.interrupted };
-  const rawAnswer = await context.call('verifyAudit', limits);
+  const rawAnswer = await context.call('verifyAudit', { signal: context.terminal.interrupted });
   // Reparse the answer to make its texts safe for a terminal.
   const answer = parseSanitised<typeof rawAnswer>(JSON.stringify(rawAnswer));
   const { hosts } = answer;

@@ -8,13 +8,6 @@ import { formatTime } from '../../sdk/texts/age.ts';
 import { fileName, filesystemText, sourceText } from '../../sdk/texts/guest-files.ts';
 import { formatBytes } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
-import { startProgress } from '../../terminal/progress.ts';
-
-/**
- * Default time limit in ms until an answer begins. The host may first have to build the reader of backups, and run it
- * under emulation.
- */
-export const OPEN_MS = 600_000;
 
 /** Flags of the verbs for single files. */
 export interface FileFlags {
@@ -40,16 +33,9 @@ export function fileQueryOf(context: Context, [given = '', path = '/']: readonly
   return { backup: isId ? given : vmNameIn(context.project, given), target, snapshot, filesystem, path };
 }
 
-/**
- * Looks up a path in a backup or snapshot, while showing progress. The call is pinned to one host, which keeps the
- * backup open for the next request.
- */
+/** Looks up a path in a backup or snapshot. The call is pinned to one host, which keeps the backup open for the next one. */
 export function lookUp(context: Context, query: RouteQueryInput<'listBackupFiles'>): Promise<BackupFiles> {
-  const progress = startProgress(context.terminal.stderr, context.hidesProgress);
-  progress.update(`reading the ${query.snapshot === undefined ? 'backup' : 'snapshot'}`);
-  return context
-    .call('listBackupFiles', { deadline: context.deadline(OPEN_MS), pinned: true, query })
-    .finally(() => progress.stop());
+  return context.call('listBackupFiles', { pinned: true, query });
 }
 
 /** `backup files BACKUP [PATH]`. */

@@ -16,7 +16,7 @@ import { formatBytes } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { startProgress } from '../../terminal/progress.ts';
 import { ByteReader } from '../import/byte-reader.ts';
-import { type FileFlags, fileQueryOf, lookUp, OPEN_MS } from './browse.ts';
+import { type FileFlags, fileQueryOf, lookUp } from './browse.ts';
 import { unpack, writeNew } from './unpack.ts';
 
 type FileQuery = ReturnType<typeof fileQueryOf>;
@@ -25,11 +25,7 @@ type FileQuery = ReturnType<typeof fileQueryOf>;
 async function* download(context: Context, fileQuery: FileQuery, { source }: BackupFiles): AsyncGenerator<Uint8Array> {
   const { interrupted: signal, stderr } = context.terminal;
   const query = { ...fileQuery, ...source };
-  const { body } = await context.client.stream('getBackupFile', {
-    query,
-    signal,
-    openMs: context.timeoutMs ?? OPEN_MS,
-  });
+  const { body } = await context.client.stream('getBackupFile', { query, signal });
   const progress = startProgress(stderr, context.hidesProgress);
   let bytes = 0;
   try {
@@ -43,12 +39,7 @@ async function* download(context: Context, fileQuery: FileQuery, { source }: Bac
     signal.throwIfAborted();
     context.restartClock();
     // Ask the host why the download broke off. This call rejects with that reason.
-    await context.call('listBackupFiles', {
-      deadline: context.deadline(OPEN_MS),
-      pinned: true,
-      signal,
-      query: { ...query, why: 'broken' },
-    });
+    await context.call('listBackupFiles', { pinned: true, signal, query: { ...query, why: 'broken' } });
     throw error;
   } finally {
     progress.stop();

@@ -6,7 +6,6 @@ import type { Context } from '../../invocation/context.ts';
 import { jobSubject, jobTable } from '../../output/backup-text.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { warningText } from '../../output/warning-text.ts';
-import type { Deadline } from '../../sdk/client/deadline.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { progressText } from '../../sdk/texts/backup-summary.ts';
 import { printable } from '../../sdk/texts/printable.ts';
@@ -14,14 +13,8 @@ import { showList } from '../../verbs/listing.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 import { pollWithProgress } from '../../wait/poll.ts';
 
-/** Default time limits in ms: of a request that reads a repository, and of a job. */
-const REPOSITORY_MS = 180_000;
+/** Default time limit of a job, in ms. */
 export const JOB_MS = 72 * 3_600_000;
-
-/** Limits for a request that reads a repository. One host gets all the time, because another would be as slow. */
-export function repositoryLimits(context: Context): { readonly deadline: Deadline; readonly pinned: true } {
-  return { deadline: context.deadline(REPOSITORY_MS), pinned: true };
-}
 
 /** Builds the query for a list: limited to the current project, unless `--all-projects` is given. */
 export function projectQuery(context: Context, { allProjects }: { readonly allProjects?: true }) {

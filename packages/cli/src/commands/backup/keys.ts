@@ -7,7 +7,6 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { pollWithProgress } from '../../wait/poll.ts';
 import { readSecretInput } from '../secret/input.ts';
-import { repositoryLimits } from './jobs.ts';
 
 /** Time limit in ms for removing the former key, which waits for the backups that are running. */
 const RETIRE_MS = 10 * 60_000;
@@ -63,7 +62,6 @@ export async function rotateKey(
   context.refuseStale();
   const { key } = (await readValues(context, flags)) ?? {};
   const answer = await context.call('rotateBackupKey', {
-    ...repositoryLimits(context),
     params: { name },
     body: { key },
   });

@@ -13,7 +13,7 @@ import { type Restored, restoreSummary } from '../../output/restore-text.ts';
 import { parseDuration } from '../../sdk/requests/duration.ts';
 import { concernsOneVm } from '../../verbs/several.ts';
 import { type Flags, newVmFields } from './flags.ts';
-import { repositoryLimits, waitForJob } from './jobs.ts';
+import { waitForJob } from './jobs.ts';
 import { awaitsBackup, backupOfVm, dataVerdict, hostsOf } from './present-data.ts';
 import {
   backupsOfClusters,
@@ -101,7 +101,7 @@ class Run {
     for (const backup of backups) {
       await this.attempt(backup, async () => {
         const query = { backup: backup.id, target: backup.target };
-        const { spec } = await context.call('getBackupManifest', { ...repositoryLimits(context), query });
+        const { spec } = await context.call('getBackupManifest', { query });
         const name = projectOf(backup.vm);
         if (!projects.has(name)) {
           await context.call('createProject', { body: { name } });
@@ -122,7 +122,7 @@ class Run {
     await this.waitUntilJobsLeft(JOBS_MAX - 1);
     await this.attempt(backup, async () => {
       const body = { backup: backup.id, target: backup.target, inPlace: flags.inPlace, ...newVmFields(flags) };
-      const { job, notes } = await context.call('restoreBackup', { ...repositoryLimits(context), body });
+      const { job, notes } = await context.call('restoreBackup', { body });
       context.warn(notes.map((text) => `${backup.vm}: ${text}`));
       this.note(backup, 'restoring', { notes });
       this.track(backup, job);
@@ -132,7 +132,7 @@ class Run {
 
 /** The backups of the chosen cluster. Throws when there are none, or when a newer one may be missing. */
 async function backupsOf(context: Context, { target, cluster, force }: Flags): Promise<BackupView[]> {
-  const { items, problems } = await context.call('listBackups', { ...repositoryLimits(context), query: { target } });
+  const { items, problems } = await context.call('listBackups', { query: { target } });
   if (problems.length > 0 && !force) {
     const advice = 'Choose a target with --target, or restore the listed backups with --force';
     throw new N3xError(ERROR_CODES.driver, `the list of backups is not complete: ${problems.join('; ')}. ${advice}`);

@@ -18,7 +18,7 @@ import { formatTime } from '../../sdk/texts/age.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { pollWithProgress } from '../../wait/poll.ts';
 import type { Flags, TargetFiles } from './flags.ts';
-import { JOB_MS, repositoryLimits } from './jobs.ts';
+import { JOB_MS } from './jobs.ts';
 import { backupOfVm } from './present-data.ts';
 import { endWithFailures, restoreChosen } from './restore-all.ts';
 import { lastBackupPerVm } from './restore-choice.ts';
@@ -52,7 +52,7 @@ function restoreState(context: Context, flags: RestoreFlags): Promise<ClusterRes
   };
   const { cluster, state, stateOnly, dryRun } = flags;
   const body = { from, cluster, state, stateOnly, dryRun };
-  return context.call('restoreCluster', { ...repositoryLimits(context), body });
+  return context.call('restoreCluster', { body, pinned: true });
 }
 
 function stateText({ clusterName, state }: ClusterRestoreView, { dryRun }: RestoreFlags): string {
@@ -121,7 +121,7 @@ async function restoreVms(
 ): Promise<{ items: Restored[]; withoutBackup: string[] }> {
   const vms = await settledVms(context, 'the restored cluster', isUnreported);
   const { cluster } = await context.call('getCluster');
-  const listed = await context.call('listBackups', { ...repositoryLimits(context), query: { target } });
+  const listed = await context.call('listBackups', { query: { target } });
   context.warn(listed.problems.map((text) => `a newer backup may be missing: ${text}`));
   // Use only backups of this cluster and its predecessors, or those that a VM was restored from. A recovery drill makes
   // another cluster, whose VMs have the same uids.

@@ -15,7 +15,7 @@ import {
 import { formatTime } from '../../sdk/texts/age.ts';
 import { showList } from '../../verbs/listing.ts';
 import type { TargetFiles } from './flags.ts';
-import { projectQuery, repositoryLimits } from './jobs.ts';
+import { projectQuery } from './jobs.ts';
 import { readValues, type ValueFlags } from './keys.ts';
 
 type TargetFlags = Partial<TargetFiles> & ValueFlags & { readonly secrets?: boolean };
@@ -36,7 +36,6 @@ export async function addTarget(
   const { secrets } = flags;
   const files = await accessFields(context, flags);
   const answer = await context.call('addBackupTarget', {
-    ...repositoryLimits(context),
     params: { name },
     body: { repository, ...files, ...(secrets === false && { secrets }) },
   });
@@ -54,7 +53,7 @@ export async function setTarget(context: Context, [name = '']: readonly string[]
   const body = { ...(await accessFields(context, flags)), secrets: flags.secrets };
   if (Object.values(body).every((one) => one === undefined))
     throw new UsageError('say what to change, for example --credentials FILE');
-  const answer = await context.call('setBackupTarget', { ...repositoryLimits(context), params: { name }, body });
+  const answer = await context.call('setBackupTarget', { params: { name }, body });
   const text = () => `backup target ${name}: ${answer.changed ? 'changed' : 'unchanged'}\n`;
   await context.show({ name, ...answer }, { names: [name], text });
   context.showNotes(answer);

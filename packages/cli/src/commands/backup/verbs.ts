@@ -9,7 +9,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { showList } from '../../verbs/listing.ts';
 import { type Flags, newVmFields } from './flags.ts';
-import { projectQuery, repositoryLimits, waitForJob } from './jobs.ts';
+import { projectQuery, waitForJob } from './jobs.ts';
 import { restoreAll } from './restore-all.ts';
 
 /** Starts a job, waits for it unless `--no-wait` is given, and shows it. */
@@ -52,7 +52,7 @@ export async function list(context: Context, [vm]: readonly string[], flags: Fla
     ...(vm === undefined ? projectQuery(context, flags) : { ...context.consistency, vm }),
     target: flags.target,
   };
-  const answer = await context.call('listBackups', { ...repositoryLimits(context), query });
+  const answer = await context.call('listBackups', { query });
   await showList(context, answer, { name: ({ id }) => id.slice(0, 8), table: backupTable });
   if (answer.problems.length > 0)
     throw new N3xError(ERROR_CODES.driver, `the list is not complete: ${answer.problems.join('; ')}`);
@@ -76,13 +76,13 @@ export function restore(context: Context, args: readonly string[], flags: Flags)
   }
   const as = flags.as === undefined ? undefined : vmNameIn(context.project, flags.as);
   const body = { ...backupSelection(context, args, flags), as, inPlace: flags.inPlace, ...newVmFields(flags) };
-  return runJob(context, flags, () => context.call('restoreBackup', { ...repositoryLimits(context), body }));
+  return runJob(context, flags, () => context.call('restoreBackup', { body }));
 }
 
 /** `backup test BACKUP`. */
 export function test(context: Context, args: readonly string[], flags: Flags): Promise<void> {
   const body = { ...backupSelection(context, args, flags), host: flags.to, pool: flags.pool };
-  return runJob(context, flags, () => context.call('testBackup', { ...repositoryLimits(context), body }));
+  return runJob(context, flags, () => context.call('testBackup', { body }));
 }
 
 /**
@@ -103,7 +103,7 @@ export function verify(context: Context, args: readonly string[], flags: Flags):
     const { client } = context;
     if (args.length > 0)
       return await client.call('verifyBackup', {
-        ...repositoryLimits(context),
+        deadline: context.requestDeadline(),
         body: backupSelection(context, args, flags),
       });
     const request = await targetRequest(context, flags, 'name a VM, a backup, or a target with --target');
@@ -122,7 +122,5 @@ export async function remove(context: Context, args: readonly string[], flags: F
   const [id = ''] = args;
   // Like `vm delete`, it never asks a script.
   await agree(context, `Deleting backup ${id}.`, id, flags.yes === true || context.terminal.stdin.isTTY !== true);
-  return runJob(context, flags, () =>
-    context.call('deleteBackup', { ...repositoryLimits(context), body: backupSelection(context, args, flags) }),
-  );
+  return runJob(context, flags, () => context.call('deleteBackup', { body: backupSelection(context, args, flags) }));
 }

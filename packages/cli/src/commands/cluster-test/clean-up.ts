@@ -5,7 +5,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { pollWithProgress } from '../../wait/poll.ts';
 import { stateText } from '../../wait/vm-goal.ts';
-import { repositoryLimits, waitForJob } from '../backup/jobs.ts';
+import { waitForJob } from '../backup/jobs.ts';
 import { isTestName, PROJECT_MARK, TEST_PROJECT, testNumber } from './names.ts';
 import { isClusterError } from './results.ts';
 
@@ -59,12 +59,12 @@ async function endJobs(context: Context): Promise<Set<string>> {
 async function deleteBackups(context: Context, target: string): Promise<string[]> {
   const { cluster } = await context.call('getCluster');
   try {
-    const list = await context.call('listBackups', { ...repositoryLimits(context), query: { ...query, target } });
+    const list = await context.call('listBackups', { query: { ...query, target } });
     if (list.problems.length > 0) throw new N3xError(ERROR_CODES.driver, list.problems.join('; '));
     for (const { id } of list.items.filter(({ vm, clusterId }) => isTestName(vm) && clusterId === cluster.id)) {
       context.restartClock();
       const body = { backup: id, ...query, target };
-      await waitForJob(context, (await context.call('deleteBackup', { ...repositoryLimits(context), body })).job);
+      await waitForJob(context, (await context.call('deleteBackup', { body })).job);
     }
     return [];
   } catch (error) {

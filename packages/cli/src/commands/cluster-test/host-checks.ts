@@ -7,7 +7,7 @@ import { WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { formatBytes } from '../../sdk/texts/memory.ts';
 import { arrivalOf } from '../../sdk/texts/move-text.ts';
 import { waitForSnapshot } from '../../wait/snapshot-wait.ts';
-import { repositoryLimits, waitForJob } from '../backup/jobs.ts';
+import { waitForJob } from '../backup/jobs.ts';
 import type { Guest, GuestLocation } from './guests.ts';
 import { TEST_PROJECT } from './names.ts';
 import { failed, type Outcome, ok, type Subject, secondsText, skipped } from './results.ts';
@@ -66,7 +66,7 @@ async function checkBackup(
   const { backup = '' } = await waitForJob(context, job);
   const as = guests.nextName();
   const body = { backup, project: TEST_PROJECT, target, as, host: place.host, pool: place.pool, strict: true };
-  await waitForJob(context, (await context.call('restoreBackup', { ...repositoryLimits(context), body })).job);
+  await waitForJob(context, (await context.call('restoreBackup', { body })).job);
   const restored = guests.adopt(await context.call('getVm', { params: { name: as } }));
   try {
     await restored.boots(restored.vm);

@@ -44,7 +44,7 @@ async function checkLink(
       ? vlan && trunkProblem(host.facts?.trunk, vlan, mtu)
       : bridgeProblem(host.facts?.bridges, bridge);
   if (missing) return failed(`${missing.why}: ${missing.wayOut}`);
-  const found = await context.call('checkNetwork', { params: { name: host.name, network }, pinned: true });
+  const found = await context.call('checkNetwork', { params: { name: host.name, network } });
   const paths = found.items.filter(({ to }) => scope.hosts.some((one) => one.name === to && !hostObstacle(one)));
   const pathsByProblem = Map.groupBy(paths, ({ problem }) => problem);
   // A working path has an empty problem.

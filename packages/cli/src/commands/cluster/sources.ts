@@ -6,9 +6,6 @@ import type { Context } from '../../invocation/context.ts';
 import { parseWholeFlake } from '../../sdk/requests/flake-reference.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
-/** Default time limit in ms. The host may have to download nixpkgs. */
-const UPDATE_TIMEOUT_MS = 900_000;
-
 export async function updateSources(
   context: Context,
   _args: readonly string[],
@@ -20,7 +17,7 @@ export async function updateSources(
     const ref = options[role];
     if (ref !== undefined) body[role] = parseWholeFlake(`--${role}`, ref, context.pathBase);
   }
-  const answer = await context.call('updateSources', { deadline: context.deadline(UPDATE_TIMEOUT_MS), body });
+  const answer = await context.call('updateSources', { body });
   // Formats one line for each source. A `pin` is the exact version to which the source is fixed.
   const text = (): string => {
     const lines = SOURCE_ROLES.flatMap((role) => {

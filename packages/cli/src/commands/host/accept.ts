@@ -91,7 +91,7 @@ export async function accept(context: Context, [code = '']: readonly string[], f
   const { name, ...body } = data;
   const deadline = context.deadline(SYSTEM_BUILD_MS);
   const { dryRun } = flags;
-  const answer = await context.call('acceptMachine', { params: { name }, body, deadline, dryRun });
+  const answer = await context.call('acceptMachine', { params: { name }, body, dryRun });
   const { machine } = answer;
   const wiped = machine.disks.filter(({ serial }) => Object.values(body.wipe).includes(serial)).map(diskText);
   const plan = `${machine.code} ${dryRun ? 'would be' : 'is'} accepted as ${name}, to wipe ${wiped.join(' and ') || 'no disk'}`;

@@ -88,7 +88,7 @@ export async function discover(context: Context, [url]: readonly (string | undef
   }
   const deadline = context.deadline(SYSTEM_BUILD_MS);
   const { installer } = flags;
-  const answer = await context.call('startDiscovery', { deadline, body: { flake, installer, forMs } });
+  const answer = await context.call('startDiscovery', { body: { flake, installer, forMs } });
   const served = flags.wait || target ? await waitUntilServed(context, installer, deadline) : undefined;
   if (target !== undefined && served !== undefined) await bootIntoInstaller(context, target, ...served);
   const line = target

@@ -31,10 +31,6 @@ interface HostOrphans {
   readonly oldCopies?: readonly OldCopyView[] | undefined;
 }
 
-/** Time limit in ms for scanning a host, and for deleting its orphans. */
-const SCAN_TIMEOUT_MS = 30_000;
-const CLEAN_TIMEOUT_MS = 120_000;
-
 const KIND_NAMES: Readonly<Record<OrphanView['kind'], string>> = {
   process: 'process',
   unit: 'unit',
@@ -146,10 +142,9 @@ function leftoverTables(hosts: readonly HostOrphans[]): string {
 }
 
 async function scanHost(context: Context, host: string): Promise<HostOrphans> {
-  const deadline = context.deadline(SCAN_TIMEOUT_MS);
   const params = { name: host };
-  const orphans = await context.call('listOrphans', { deadline, params });
-  const unmanaged = await context.call('listFound', { deadline, params });
+  const orphans = await context.call('listOrphans', { params });
+  const unmanaged = await context.call('listFound', { params });
   for (const pool of orphans.failedPools ?? []) context.note(`pool ${pool} of ${host} has failed, and may hold more`);
   return {
     host,
@@ -194,11 +189,7 @@ async function deleteNamed(
   const list = what.map((one) => `${printable(one)}\n`).join('');
   if (dryRun === true) return context.show({ host: name, wouldClean: what }, { names: [...what], text: () => list });
   await agree(context, `${list}These are deleted with their data.`, name, yes === true);
-  const answer = await context.call('cleanOrphans', {
-    deadline: context.deadline(CLEAN_TIMEOUT_MS),
-    params: { name },
-    body: { all: false, left: [...what] },
-  });
+  const answer = await context.call('cleanOrphans', { params: { name }, body: { all: false, left: [...what] } });
   for (const { orphan, message } of answer.failed) context.note(`${orphan.what}: not deleted: ${message}`);
   const text = () => answer.cleaned.map((one) => `${printable(one.what)}: cleaned\n`).join('');
   await context.show(answer, { names: answer.cleaned.map((one) => one.what), text });
@@ -221,7 +212,7 @@ export async function clean(context: Context, args: readonly string[], options: 
   const [name = '', ...what] = args;
   if (what.length > 0) return deleteNamed(context, name, what, options);
   const all = options.force === true;
-  const scan = () => context.call('listOrphans', { deadline: context.deadline(SCAN_TIMEOUT_MS), params: { name } });
+  const scan = () => context.call('listOrphans', { params: { name } });
   // `ours` means that n3x has made the orphan.
   const isWanted = ({ ours }: OrphanView) => ours || all;
   const found = await scan();
@@ -239,11 +230,7 @@ export async function clean(context: Context, args: readonly string[], options: 
   await agree(context, `${table(toDelete)}These are deleted with their contents.`, name, options.yes === true);
   // The host deletes the orphans that it has by then, and the prompt may have been open for hours.
   if (options.yes !== true) refuseUnseen(toDelete, (await scan()).items.filter(isWanted));
-  const answer = await context.call('cleanOrphans', {
-    deadline: context.deadline(CLEAN_TIMEOUT_MS),
-    params: { name },
-    body: { all },
-  });
+  const answer = await context.call('cleanOrphans', { params: { name }, body: { all } });
   for (const { orphan, message } of answer.failed) context.note(`${orphan.what}: not deleted: ${message}`);
   await context.show(answer, {
     names: answer.cleaned.map(({ what }) => what),

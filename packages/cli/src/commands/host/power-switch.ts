@@ -6,8 +6,6 @@ import { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { isTransient, pollWithProgress } from '../../wait/poll.ts';
 
-/** Default time limit in ms of a request. One power command takes up to three runs of ipmitool. */
-const BMC_MS = 40_000;
 /** Time limit in ms for asking a host for its boot id. */
 const BOOT_ID_MS = 3_000;
 /** All reads must work without a quorum. */
@@ -26,8 +24,8 @@ export interface PowerOptions {
  * Returns the options of a power request. It is pinned to one host, so that a slow BMC (the management controller that
  * IPMI talks to) does not get the same command again from a second host.
  */
-function requestFor(context: Context, name: string) {
-  return { params: { name }, deadline: context.deadline(BMC_MS), pinned: true };
+function requestFor(name: string) {
+  return { params: { name }, pinned: true };
 }
 
 /** `host power NAME on|off|cycle|status`. */
@@ -57,7 +55,7 @@ function checkFlags(action: string, { pxe, force, wait }: PowerOptions): void {
 }
 
 function send(context: Context, name: string, action: string, { pxe, force }: PowerOptions): Promise<Answer> {
-  const request = requestFor(context, name);
+  const request = requestFor(name);
   if (action === 'on') return context.call('switchHostOn', { ...request, body: { pxe } });
   if (action === 'off') return context.call('switchHostOff', { ...request, body: { force } });
   return context.call('cycleHost', { ...request, body: { force, pxe } });
@@ -71,7 +69,7 @@ function resultText({ method, from, changed }: Answer, action: string, hasWaited
 }
 
 async function status(context: Context, name: string): Promise<void> {
-  const answer = await context.call('getPowerSwitch', requestFor(context, name));
+  const answer = await context.call('getPowerSwitch', requestFor(name));
   const texts = {
     on: answer.reachable ? 'on' : 'on, but its n3xd is unreachable',
     off: 'off',
@@ -94,7 +92,7 @@ async function bootIdOf(context: Context, name: string): Promise<string | undefi
 async function waitUntilOff(context: Context, name: string): Promise<void> {
   const waitStatus = () => ({ what: `host ${name} to go off`, show: `n3xctl host power ${name} status` });
   await pollWithProgress(context, context.deadline(WAIT_TIMEOUT_MS), waitStatus, async () => {
-    const request = { ...requestFor(context, name), signal: context.terminal.interrupted };
+    const request = { ...requestFor(name), signal: context.terminal.interrupted };
     return (await context.call('getPowerSwitch', request)).power === 'off' || undefined;
   });
 }

@@ -11,9 +11,6 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseWholeNumber } from '../../sdk/requests/number.ts';
 import { parseHostsFlake } from '../../sdk/requests/rollout-request.ts';
 
-/** Default time limits in ms for evaluating a configuration, and for building it. */
-const EVALUATION_MS = 300_000;
-const BUILD_MS = 600_000;
 const GENERATION_MAX = 1_000_000_000;
 /** Maximum number of hosts that evaluate at the same time. Each host evaluates its own configuration. */
 const PARALLEL = 8;
@@ -52,8 +49,7 @@ export async function diff(context: Context, args: readonly string[], options: F
     ...(from === undefined ? {} : { from: String(from) }),
     ...(to === undefined ? {} : { to: String(to) }),
   };
-  const deadline = from === undefined ? context.deadline(BUILD_MS) : context.requestDeadline();
-  const answer = await context.call('compareSystems', { deadline, params: { name }, query });
+  const answer = await context.call('compareSystems', { params: { name }, query });
   await context.show(answer, { names: [...answer.units, ...answer.packages], text: () => differencesText(answer) });
 }
 
@@ -62,8 +58,7 @@ export type DriftRow = HostDrift | { readonly host: string; readonly problem: st
 
 async function driftRow(context: Context, name: string, query: FlakeOption): Promise<DriftRow> {
   try {
-    const deadline = context.deadline(EVALUATION_MS);
-    return await context.call('getHostDrift', { deadline, params: { name }, query });
+    return await context.call('getHostDrift', { params: { name }, query });
   } catch (error) {
     if (!(error instanceof N3xError) || error.code === 'N3X_NO_QUORUM') throw error;
     return { host: name, problem: error.message };

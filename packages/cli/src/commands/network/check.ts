@@ -5,10 +5,6 @@ import type { Context } from '../../invocation/context.ts';
 import { ExitWith } from '../../output/exit-codes.ts';
 import { checkTable } from '../../output/network-check-text.ts';
 
-/**
- * Time limit, in ms, of one host's check. A host probes for the largest packet size, which takes up to half a minute.
- */
-const CHECK_MS = 60_000;
 /** Hosts that are checked at the same time. */
 const PARALLEL = 8;
 const PROBLEM_EXIT_CODE = 1;
@@ -19,12 +15,11 @@ export async function check(context: Context, [network = '']: readonly string[])
   // Fail early if the network does not exist.
   await context.call('getNetwork', { params: { name: network } });
   const { items: hosts } = await context.call('listHosts');
-  const deadline = context.deadline(CHECK_MS * Math.max(1, Math.ceil(hosts.length / PARALLEL)));
   const checkHost = async ({ name, reachable, facts }: (typeof hosts)[number]): Promise<NetworkCheck> => {
     const failed = (problem: string) => ({ host: name, items: [], problems: [problem], notes: [] });
     if (!reachable) return failed('unreachable');
     try {
-      const found = await context.call('checkNetwork', { deadline, params: { name, network } });
+      const found = await context.call('checkNetwork', { params: { name, network } });
       // Add the problems with the firewall and with traffic shaping that the host has reported in its facts.
       return { ...found, problems: [facts?.firewall ?? [], facts?.shaping ?? [], found.problems].flat() };
     } catch (error) {

@@ -22,9 +22,6 @@ export interface AdoptOptions {
   readonly failover?: 'stay' | 'off' | 'restart';
 }
 
-/** Timeout of one adoption, in ms. It is long because a flake may have to be evaluated. */
-const ADOPT_TIMEOUT_MS = 120_000;
-
 /** The fields of a request that `--flake` sets. */
 function flakeFields(context: Context, text: string | undefined): { flake?: string; attribute?: string } {
   if (text === undefined) return {};
@@ -101,11 +98,7 @@ export async function adopt(context: Context, [name]: readonly string[], options
   }
   const failover = options.failover === undefined ? {} : { failover: options.failover };
   const adoptOne = async (vm: string, source = flakeSource): Promise<VmChangeResponse> => {
-    const answer = await context.call('adoptVm', {
-      deadline: context.deadline(ADOPT_TIMEOUT_MS),
-      params: { name: host },
-      body: { vm, ...source, ...failover },
-    });
+    const answer = await context.call('adoptVm', { params: { name: host }, body: { vm, ...source, ...failover } });
     context.showNotes(answer);
     return answer;
   };

@@ -1,6 +1,6 @@
 /** `volume adopt`: turns disk images and shares that a VM declares itself into volumes that n3x manages. */
 import type { VmView } from '@n3x/core/api/schemas';
-import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
+import type { Context } from '../../invocation/context.ts';
 import { parseDiskSize } from '../../sdk/requests/volume.ts';
 import { formatMemory } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
@@ -41,12 +41,7 @@ export async function adopt(
     ...(size !== undefined && { shareMib: parseDiskSize('--size', size) }),
   };
   const deadline = context.deadline(TRANSFER_TIMEOUT_MS);
-  // The host measures the shares before it answers.
-  const answer = await context.call('adoptVolumes', {
-    deadline: context.deadline(WAIT_TIMEOUT_MS),
-    params: { name },
-    body,
-  });
+  const answer = await context.call('adoptVolumes', { params: { name }, body });
   context.showNotes(answer);
   const isUnderWay = answer.changed || answer.vm.volumeTransfer !== undefined;
   const waits = isUnderWay && flags.wait !== false;

@@ -6,7 +6,7 @@ import { ApiDouble, apiError, DROP, HANG, scratchDirectory } from '../../testing
 import { makeVm } from '../../testing/objects.ts';
 import { ConnectionError } from '../errors/connection-error.ts';
 import { ApiClient } from './api-client.ts';
-import { Deadline } from './deadline.ts';
+import { Deadline, pause } from './deadline.ts';
 
 const SPEC = { name: 'web', spec: { source: { kind: 'flake' as const, ref: 'a:b', attribute: 'web' } } };
 const created = { vm: makeVm(), changed: true, index: 11 };
@@ -170,8 +170,34 @@ t.test('a change is said to have had no effect only if none of its attempts can 
       throw new N3xError(ERROR_CODES.noQuorum, 'no quorum', { details: { outcome: now } });
     });
     const answered = () => void (api.requests.length > 1 && enough.abort());
-    const client = new ApiClient([api.socket], () => ({ answered, lost: () => undefined, end: () => undefined }));
+    const ignore = () => undefined;
+    const client = new ApiClient([api.socket], () => ({ answered, working: ignore, lost: ignore, end: ignore }));
     const call = client.call('createVm', { deadline: new Deadline(60_000), body: SPEC, signal: enough.signal });
     await t.rejects(call, { code: ERROR_CODES.noQuorum, details: { outcome } });
   }
+});
+
+t.test('a slow call outlasts its deadline, but waits no longer than that for a quorum', async (t) => {
+  const api = await ApiDouble.start(t);
+  const client = new ApiClient([api.socket]);
+  const scan = () => client.call('listOrphans', { deadline: new Deadline(300), params: { name: 'n1' } });
+  api.on('listOrphans', () => pause(600).then(() => ({ host: 'n1', items: [], left: [] })));
+  t.equal((await scan()).host, 'n1');
+  for (const code of [ERROR_CODES.timeout, ERROR_CODES.noQuorum]) {
+    api.on('listOrphans', () => {
+      throw new N3xError(code, 'no');
+    });
+    await t.rejects(scan(), { code });
+    if (code === ERROR_CODES.timeout) t.equal(api.requests.length, 2, 'work that has timed out does not begin again');
+  }
+});
+
+t.test('the timeout of the user limits a slow call', async (t) => {
+  const api = await ApiDouble.start(t);
+  api.on('listOrphans', () => HANG);
+  const client = new ApiClient([api.socket], undefined, { timeoutMs: 500 });
+  await t.rejects(client.call('listOrphans', { deadline: new Deadline(500), params: { name: 'n1' } }), {
+    code: ERROR_CODES.timeout,
+    message: /within 0.5 s. If searching the disks takes longer, give a longer --timeout/,
+  });
 });

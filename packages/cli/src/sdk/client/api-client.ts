@@ -1,9 +1,11 @@
 /**
  * The API client. A call tries the hosts in turn until one answers, so it survives the loss of a host. A change keeps
- * one request id through all its attempts, so it takes effect only once.
+ * one request id through all its attempts, so it takes effect only once. The work of a slow route ends with its
+ * attempt, so that attempt gets all the time.
  */
 
 import { randomUUID } from 'node:crypto';
+import type { SlowWork } from '@n3x/core/api/route';
 import type { RouteBodyInput, RouteQueryInput, RouteResult } from '@n3x/core/api/routes';
 import { backoffDelay } from '@n3x/core/base/backoff';
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
@@ -13,8 +15,11 @@ import {
   type ClientOperation,
   KEY_EXPIRES_HEADER,
   operationPath,
+  PROGRESS_HEADER,
   type QueryValues,
   REQUEST_ID_HEADER,
+  slowWorkAt,
+  slowWorkOf,
   TIMEOUT_HEADER,
   TRACE_ID_HEADER,
 } from '../operations/operations.ts';
@@ -56,6 +61,7 @@ const RETRYABLE_CODES: ReadonlySet<ErrorCode> = new Set([
 
 /** What a call needs beside its operation. */
 export interface CallOptions<Id extends ClientOperation> {
+  /** Unless the user has set a timeout, a slow route has its own time limit, and this one limits only the retries. */
   readonly deadline: Deadline;
   readonly params?: Readonly<Record<string, string>>;
   readonly query?: RouteQueryInput<Id>;
@@ -84,11 +90,13 @@ export interface StreamOptions {
    * Time limit, in ms, for opening the stream on one host. By default it is `OPEN_MS`, and the last host may also use
    * the rest of `--timeout`.
    */
-  readonly openMs?: number;
+  readonly openMs?: number | undefined;
 }
 
 /** Gets the events of one call, to show its progress. */
 export interface CallObserver {
+  /** The host is doing slow work. */
+  working(text: string): void;
   /** The API has answered with an error that will be retried. */
   answered(code: ErrorCode): void;
   /** n3xd could not be reached, or did not answer. */
@@ -105,7 +113,7 @@ export interface ClientOptions {
   readonly traceparent?: string | undefined;
   /** Gets the trace id of each answer that has one. */
   readonly onTrace?: (id: string) => void;
-  /** Replaces {@link STREAM_MS}. */
+  /** The user's timeout. It replaces {@link STREAM_MS}, and the time limits of slow routes. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -117,6 +125,11 @@ type RetryableError = ConnectionError | N3xError;
 
 /** What a call remembers from one attempt to the next. */
 interface CallState {
+  readonly slow: SlowWork | undefined;
+  /** The end of the whole call. */
+  readonly deadline: Deadline;
+  /** For a slow call: the end of its retries, counted from its first failure. */
+  retriesEnd?: Deadline;
   /** The id by which n3xd recognises a repeated change. Undefined for a read. */
   requestId: string | undefined;
   attempts: number;
@@ -132,7 +145,9 @@ interface CallState {
   answered?: N3xError;
 }
 
-function isRetryable(error: unknown): error is RetryableError {
+function isRetryable(error: unknown, { slow }: CallState): error is RetryableError {
+  // Slow work that has not ended in all the time would not end in the rest of it.
+  if (slow !== undefined && error instanceof N3xError && error.code === ERROR_CODES.timeout) return false;
   return error instanceof ConnectionError || (error instanceof N3xError && RETRYABLE_CODES.has(error.code));
 }
 
@@ -153,7 +168,7 @@ async function withTimeLimit<T>(
 /** Calls the API of one cluster. One object serves one run of the program. */
 export class ApiClient {
   readonly #dialer: Dialer;
-  readonly #onCall: (() => CallObserver) | undefined;
+  readonly #onCall: (() => CallObserver | undefined) | undefined;
   readonly #options: ClientOptions;
   /** Whether any host has accepted a connection or answered in this run. */
   #reached = false;
@@ -161,7 +176,7 @@ export class ApiClient {
   #sawNewKey = false;
 
   /** `to` is a dialer, or sockets in the order of preference. `onCall` makes an observer for each call. */
-  constructor(to: Dialer | readonly string[], onCall?: () => CallObserver, options: ClientOptions = {}) {
+  constructor(to: Dialer | readonly string[], onCall?: () => CallObserver | undefined, options: ClientOptions = {}) {
     this.#dialer = 'connect' in to ? to : new SocketDialer(to);
     this.#onCall = onCall;
     this.#options = options;
@@ -266,6 +281,7 @@ export class ApiClient {
     try {
       return (await this.#callWithRetries(
         { method, path, ...body },
+        slowWorkOf(operation),
         options,
         answerDocument,
         observer,
@@ -277,16 +293,21 @@ export class ApiClient {
 
   /** Like {@link call}, for any path. The caller reads the body, and the deadline does not cover that. */
   request(message: Message, limits: RetryOptions): Promise<HttpAnswer> {
-    return this.#callWithRetries(message, limits, async (answer) => answer, undefined);
+    const slow = slowWorkAt(message.method, message.path);
+    return this.#callWithRetries(message, slow, limits, async (answer) => answer, undefined);
   }
 
   async #callWithRetries<T>(
     message: Message,
+    slow: SlowWork | undefined,
     options: RetryOptions,
     read: (answer: HttpAnswer) => Promise<T>,
     observer: CallObserver | undefined,
   ): Promise<T> {
+    const slowMs = this.#slowLimitMs(slow) ?? 0;
     const state: CallState = {
+      slow,
+      deadline: slowMs > options.deadline.remainingMs() ? new Deadline(slowMs) : options.deadline,
       requestId: message.method === 'GET' ? undefined : randomUUID(),
       attempts: 0,
       pauses: 0,
@@ -296,13 +317,18 @@ export class ApiClient {
     };
     for (; ; state.attempts++) {
       try {
-        return await this.#attempt(message, options, state, read);
+        return await this.#attempt(message, options, state, read, observer);
       } catch (error) {
-        if (!isRetryable(error)) throw error;
+        if (!isRetryable(error, state)) throw error;
         this.#recordFailure(error, options, state, observer);
         await this.#prepareRetry(error, options, state);
       }
     }
+  }
+
+  /** The time limit of slow work, unless the user has set one. */
+  #slowLimitMs(slow: SlowWork | undefined): number | undefined {
+    return slow === undefined || this.#options.timeoutMs !== undefined ? undefined : slow.seconds * 1000;
   }
 
   /** Sends the request once, to one host. */
@@ -311,18 +337,25 @@ export class ApiClient {
     options: RetryOptions,
     state: CallState,
     read: (answer: HttpAnswer) => Promise<T>,
+    observer: CallObserver | undefined,
   ): Promise<T> {
-    const { deadline, pinned } = options;
+    const { deadline, slow } = state;
     const dialer = this.#dialer;
     const isShort = dialer.count > 1 && (dialer.type === 'socket' || state.attempts < SHORT_TLS_ATTEMPTS);
     const connection = await withTimeLimit(deadline.remainingMs(), options.signal, (signal) =>
       dialer.connect(signal, state.staysOnHost),
     );
     const remainingMs = deadline.remainingMs();
-    const limitMs = pinned ? remainingMs : Math.min(remainingMs, isShort ? SHORT_ATTEMPT_MS : LONG_ATTEMPT_MS);
+    const usualMs = isShort ? SHORT_ATTEMPT_MS : LONG_ATTEMPT_MS;
+    const limitMs = options.pinned === true || slow !== undefined ? remainingMs : Math.min(remainingMs, usualMs);
     const headers = this.#headers(limitMs, state.requestId);
+    // Only the first attempt says so: later, the observer shows why the call is repeated.
+    if (slow !== undefined && state.attempts === 0) observer?.working(slow.doing);
+    const onInterim = slow && observer && connection.mayBeProxy !== true ? progressReader(slow, observer) : undefined;
+    // Some proxies take an interim answer for the final one, so n3xd sends them only on request.
+    if (onInterim !== undefined) headers[PROGRESS_HEADER] = 'yes';
     return await withTimeLimit(limitMs, options.signal, (signal) =>
-      this.#exchange(connection, { ...message, headers, signal }).then(read),
+      this.#exchange(connection, { ...message, headers, signal, onInterim }).then(read),
     );
   }
 
@@ -351,7 +384,8 @@ export class ApiClient {
 
   /** Chooses the host of the next attempt, and backs off. Throws if the deadline leaves no time for that attempt. */
   async #prepareRetry(error: RetryableError, options: RetryOptions, state: CallState): Promise<void> {
-    const { deadline, pinned = false } = options;
+    const { pinned = false } = options;
+    const deadline = retriesEnd(error, options, state);
     const connectionError = error instanceof ConnectionError ? error : undefined;
     const serverPauseMs = error instanceof ConnectionError ? 0 : retryAfterMs(error);
     // Only the host that may have received a pinned call knows its result.
@@ -362,7 +396,7 @@ export class ApiClient {
     // A very short attempt would only time out, so report the API's last error instead.
     const neededMs = state.answered === undefined ? 0 : RETRY_LEFT_MIN_MS;
     if (deadline.remainingMs() - pauseMs <= neededMs)
-      throw lastApiError(state) ?? this.#outOfTime(connectionError, deadline);
+      throw lastApiError(state) ?? this.#outOfTime(connectionError, deadline, state);
     // Try the next host, unless the call is pinned or this host has asked for a pause.
     if (!state.staysOnHost && serverPauseMs === 0) this.#dialer.moveOn();
     if (options.repeats === true) state.requestId = randomUUID();
@@ -379,8 +413,10 @@ export class ApiClient {
   async stream(operation: ClientOperation, options: StreamOptions): Promise<HttpAnswer> {
     const { method } = OPERATIONS[operation];
     const path = operationPath(operation, options.params, options.query);
-    const headers = this.#headers(options.openMs ?? OPEN_MS);
-    return this.#openOnAnyHost(options, (connection, signal) =>
+    const slow = slowWorkOf(operation);
+    const openMs = options.openMs ?? (slow && (this.#options.timeoutMs ?? this.#slowLimitMs(slow)));
+    const headers = this.#headers(openMs ?? OPEN_MS);
+    return this.#openOnAnyHost({ ...options, openMs }, (connection, signal) =>
       this.#exchange(connection, { method, path, headers, signal }),
     );
   }
@@ -441,8 +477,12 @@ export class ApiClient {
   }
 
   /** The error for a call whose deadline has passed without an answer from the API. */
-  #outOfTime(connectionError: ConnectionError | undefined, deadline: Deadline): Error {
+  #outOfTime(connectionError: ConnectionError | undefined, deadline: Deadline, state: CallState): Error {
     if (connectionError instanceof GatewayError) return connectionError;
+    if (state.slow !== undefined && state.deadline.passed && connectionError?.connected === true) {
+      const message = `no answer from n3xd within ${state.deadline.spanMs / 1000} s. If ${state.slow.doing} takes longer, give a longer --timeout`;
+      return new N3xError(ERROR_CODES.timeout, message, { details: { outcome: 'unknown' } });
+    }
     const seconds = deadline.spanMs / 1000;
     if (connectionError?.connected === true || !this.#reached) {
       return new N3xError(ERROR_CODES.timeout, `no answer from n3xd within ${seconds} s`, {
@@ -451,6 +491,25 @@ export class ApiClient {
     }
     return this.#dialer.unreached(connectionError);
   }
+}
+
+/**
+ * When the retries after `error` end. A slow call waits for a quorum or for a lost host no longer than any other. For
+ * a host that is busy with the slow work of others, it waits all its time.
+ */
+function retriesEnd(error: RetryableError, options: RetryOptions, state: CallState): Deadline {
+  const isBusy = error instanceof N3xError && error.code === ERROR_CODES.overloaded;
+  if (isBusy || state.deadline === options.deadline) return state.deadline;
+  state.retriesEnd ??= new Deadline(options.deadline.spanMs);
+  return state.retriesEnd.remainingMs() < state.deadline.remainingMs() ? state.retriesEnd : state.deadline;
+}
+
+/** Returns a function that passes the progress in an interim answer on to `observer`. */
+function progressReader({ doing }: SlowWork, observer: CallObserver): HttpRequest['onInterim'] {
+  return ({ [PROGRESS_HEADER]: line }) => {
+    // Unlike `decodeURIComponent`, this decoder never throws.
+    if (typeof line === 'string') observer.working(`${doing}: ${new URLSearchParams(`line=${line}`).get('line')}`);
+  };
 }
 
 /**

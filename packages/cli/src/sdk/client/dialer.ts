@@ -16,6 +16,8 @@ export interface Connection {
    * the key that the host presented matches a pin other than the first.
    */
   readonly hasNewKey?: boolean;
+  /** Set if the peer is known only by a certificate, and so may be a proxy. */
+  readonly mayBeProxy?: boolean;
 }
 
 /** Connects to the hosts of one cluster, and remembers which host to try first. */

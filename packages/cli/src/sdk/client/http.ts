@@ -21,6 +21,8 @@ export interface HttpRequest {
   /** JSON text. */
   readonly body?: string;
   readonly signal?: AbortSignal;
+  /** Gets the headers of each interim answer. */
+  readonly onInterim?: ((headers: IncomingMessage['headers']) => void) | undefined;
 }
 
 /** The status and headers of a response. Its body has not been read yet. */
@@ -72,6 +74,7 @@ export function exchange(connection: Connection, message: HttpRequest): Promise<
   return new Promise((resolve, reject) => {
     const { outgoing, failure, answerOf } = startRequest(connection, message);
     outgoing.on('error', (cause) => reject(failure(cause)));
+    outgoing.on('information', ({ headers }) => message.onInterim?.(headers));
     outgoing.on('response', (body) => resolve(answerOf(body)));
     outgoing.end(message.body);
   });

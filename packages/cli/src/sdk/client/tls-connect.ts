@@ -65,5 +65,6 @@ export async function connectTls(
   }
   stream.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
   // The first pin is that of the host's current key. A match with a later pin means that the host has switched keys.
-  return { stream, name: url, host, prefix: pathname.replace(/\/+$/, ''), hasNewKey: isPinned && pin !== pins[0] };
+  const hasNewKey = isPinned && pin !== pins[0];
+  return { stream, name: url, host, prefix: pathname.replace(/\/+$/, ''), hasNewKey, mayBeProxy: !isPinned };
 }

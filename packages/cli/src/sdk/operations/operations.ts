@@ -2,7 +2,8 @@
  * The header names, upgrade protocols and paths of the client's requests. The names duplicate those of the API, whose
  * schemas are slow to load; a test compares them.
  */
-import { OPERATIONS } from './operation-paths.ts';
+import type { SlowWork } from '@n3x/core/api/route';
+import { OPERATIONS, SLOW_OPERATIONS } from './operation-paths.ts';
 
 /** Header with the client's own id of a changing request. */
 export const REQUEST_ID_HEADER = 'n3x-request-id';
@@ -10,6 +11,8 @@ export const REQUEST_ID_HEADER = 'n3x-request-id';
 export const TRACE_ID_HEADER = 'n3x-trace-id';
 /** Header with the time, in ms, within which the server must answer. */
 export const TIMEOUT_HEADER = 'n3x-timeout-ms';
+/** Header that asks for the progress of a slow request, and has it in interim answers. */
+export const PROGRESS_HEADER = 'n3x-progress';
 /** Header of an answer: when the request's API key expires, if it is the key of a program. */
 export const KEY_EXPIRES_HEADER = 'n3x-key-expires';
 /** Protocol name of the `Upgrade` that opens a console. */
@@ -45,4 +48,22 @@ export function operationPath(
     if (value !== undefined) search.set(name, String(value));
   }
   return search.size === 0 ? path : `${path}?${search}`;
+}
+
+const SLOW_WORK: Partial<Record<ClientOperation, SlowWork>> = SLOW_OPERATIONS;
+
+/** What makes an operation slow; undefined if it is not. */
+export function slowWorkOf(operation: ClientOperation): SlowWork | undefined {
+  return SLOW_WORK[operation];
+}
+
+/** Like {@link slowWorkOf}, for a request of which only the method and the path with its query are known. */
+export function slowWorkAt(method: string, url: string): SlowWork | undefined {
+  const steps = url.replace(/\?.*/s, '').split('/');
+  const found = (Object.keys(SLOW_OPERATIONS) as ClientOperation[]).find((id) => {
+    const pattern = OPERATIONS[id].path.split('/');
+    const hasPath = pattern.length === steps.length && pattern.every((one, at) => one[0] === ':' || one === steps[at]);
+    return hasPath && OPERATIONS[id].method === method;
+  });
+  return found && slowWorkOf(found);
 }

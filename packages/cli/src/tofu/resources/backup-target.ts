@@ -63,7 +63,7 @@ function valuesOf({ keyWo, credentialsWo, caWo, sshKeyWo, knownHostsWo }: Settin
 async function write(task: Task, settings: Settings, isNew: boolean): Promise<Written> {
   const { cluster, id } = task;
   const { accept = [] } = settings;
-  const request = () => ({ params: { name: id }, deadline: cluster.deadline(), pinned: true, accept }) as const;
+  const request = { params: { name: id }, accept };
   const about = `backup target ${id}`;
   cluster.clearCache();
   const actual = await find(task);
@@ -73,7 +73,7 @@ async function write(task: Task, settings: Settings, isNew: boolean): Promise<Wr
     const values = valuesOf(settings);
     const hasValues = Object.values(values).some((value) => value !== undefined);
     const body = { repository, secrets, ...filesOf(settings), ...(hasValues && { values }) };
-    showNotes(task, about, await callAccepting(cluster, about, 'addBackupTarget', { ...request(), body }));
+    showNotes(task, about, await callAccepting(cluster, about, 'addBackupTarget', { ...request, body }));
     cluster.clearCache();
     return {};
   }
@@ -88,9 +88,9 @@ async function write(task: Task, settings: Settings, isNew: boolean): Promise<Wr
   const writesValues = dropped.length > 0 || settings.valuesWoVersion !== actual.valuesWoVersion;
   const { key, ...login } = valuesOf(settings);
   const body = { secrets, ...filesOf(settings), ...(writesValues && { values: login }) };
-  showNotes(task, about, await callAccepting(cluster, about, 'setBackupTarget', { ...request(), body }));
+  showNotes(task, about, await callAccepting(cluster, about, 'setBackupTarget', { ...request, body }));
   if (writesValues && key !== undefined)
-    showNotes(task, about, await callAccepting(cluster, about, 'rotateBackupKey', { ...request(), body: { key } }));
+    showNotes(task, about, await callAccepting(cluster, about, 'rotateBackupKey', { ...request, body: { key } }));
   cluster.clearCache();
   return {};
 }

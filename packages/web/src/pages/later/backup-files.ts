@@ -17,11 +17,6 @@ import { empty, loaded, page } from '../../parts/page.ts';
 import { actionColumn, table } from '../../parts/table.ts';
 import { type FileLocation, filesAddress } from '../files-button.ts';
 
-/**
- * Time limit in ms of the requests. The host may first have to build the VM that reads the files, and may have to
- * emulate it.
- */
-const timeoutMs = 600_000;
 const ROWS_PER_PAGE = 250;
 /**
  * Maximum size of a download. A download needs the session's header, so the page fetches it, and holds all of it in
@@ -40,7 +35,7 @@ async function downloadToBlob(
 ): Promise<Blob> {
   const tooLarge = new N3xError('N3X_REFUSED', 'it has over 1 GiB: use "n3xctl backup get"');
   if (expectedBytes > BYTES_MAX) throw tooLarge;
-  const answer = await send('getBackupFile', { timeoutMs, query }, controller.signal);
+  const answer = await send('getBackupFile', { query }, controller.signal);
   const parts: BlobPart[] = [];
   let bytes = 0;
   try {
@@ -52,8 +47,7 @@ async function downloadToBlob(
     }
   } catch (error) {
     // Ask n3xd why the download broke off. That request rejects with the real error.
-    if (error !== tooLarge)
-      await call('listBackupFiles', { timeoutMs, query: { ...query, why: 'broken' } }, controller.signal);
+    if (error !== tooLarge) await call('listBackupFiles', { query: { ...query, why: 'broken' } }, controller.signal);
     throw error;
   }
   return new Blob(parts, { type: 'application/octet-stream' });
@@ -168,7 +162,7 @@ export function BackupFilesPage({ name }: { name: string }): View {
   };
   const place = { ...flags, backup: name, path: queryParameter('path') ?? '/' };
   const offset = Number(queryParameter('offset') ?? 0);
-  const reading = useRead('listBackupFiles', { timeoutMs, query: { ...place, offset, limit: ROWS_PER_PAGE } }, []);
+  const reading = useRead('listBackupFiles', { query: { ...place, offset, limit: ROWS_PER_PAGE } }, []);
   const flagArguments = Object.entries(flags).flatMap(([flag, value]) =>
     value === undefined ? [] : [`--${flag}`, value],
   );

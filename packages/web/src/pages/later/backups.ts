@@ -7,7 +7,7 @@ import { clusterText, jobVm, keepText, maintenanceText, progressText } from '@n3
 import type { BackupView, JobView, ScheduleView, TargetView } from '@n3x/core/api/vm-backup-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
-import { call, LOCAL, LONG_TIMEOUT } from '../../api/client.ts';
+import { call, LOCAL } from '../../api/client.ts';
 import { useRead, useWatched } from '../../live/reading.ts';
 import { action } from '../../parts/action.ts';
 import { ctl } from '../../parts/command.ts';
@@ -29,7 +29,7 @@ const addTargetButton = (primary: boolean) =>
 function backupActions(one: BackupView): View {
   const target = projectTarget(one.vm);
   const names = [one.id.slice(0, 8)];
-  const input = { ...LONG_TIMEOUT, body: { backup: one.id, target: one.target } };
+  const input = { body: { backup: one.id, target: one.target } };
   return [
     formButton({ label: 'Restore', needs: 'backup.restore', target, form: (forms) => forms.restoreBackup(one) }),
     filesButton(one.vm, input.body),
@@ -54,11 +54,7 @@ function backupActions(one: BackupView): View {
  * progress of a job.
  */
 function StoredBackups({ vm, version }: { vm: string | undefined; version: string }): View {
-  const reading = useWatched(
-    version,
-    (signal) => call('listBackups', { ...LONG_TIMEOUT, query: { ...LOCAL, vm } }, signal),
-    [],
-  );
+  const reading = useWatched(version, (signal) => call('listBackups', { query: { ...LOCAL, vm } }, signal), []);
   return [
     reading.data?.problems.map((problem) => notice('warn', 'The list is not complete', problem)),
     useListing(reading, {

@@ -5,7 +5,7 @@
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
 import { dataPlaceText } from '@n3x/core/model/volume/data-place-text';
 import { lstat } from '../../../base/disk.ts';
-import { exec, toolEnvironment } from '../../../base/exec.ts';
+import { exec, type RunOptions, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { unlessMissing } from '../../../base/files.ts';
 import { bindMountOf } from '../../../base/mounts.ts';
@@ -65,24 +65,25 @@ export async function checkAdoptable(layout: Layout, name: string, place: Place)
     throw new DriverFailure('NotAdoptable', `${dataPlaceText(place)} of ${name} ${problem}`, false);
 }
 
+function toolOptions(signal: AbortSignal | undefined): RunOptions {
+  return { env: toolEnvironment(), timeoutMs: MEASURE_TIMEOUT_MS, ...(signal && { signal }) };
+}
+
 /**
  * Sums a folder with du. Its exit code is ignored: du also fails if the guest deletes a file meanwhile, and still
  * prints its sum.
  */
-async function sumOf(folder: string, unit: '--bytes' | '--inodes'): Promise<number> {
-  const result = await exec(['du', '--summarize', unit, '--', folder], {
-    env: toolEnvironment(),
-    timeoutMs: MEASURE_TIMEOUT_MS,
-  });
+async function sumOf(folder: string, unit: '--bytes' | '--inodes', signal?: AbortSignal): Promise<number> {
+  const result = await exec(['du', '--summarize', unit, '--', folder], toolOptions(signal));
   const sum = Number.parseInt(result.stdout, 10);
   if (Number.isFinite(sum)) return sum;
   throw new DriverFailure('HostError', `cannot measure ${folder}: ${result.spawnError ?? result.stderr.trim()}`, true);
 }
 
 /** Estimates the holes in a folder's large files: the bytes of their length that no compression would explain. */
-async function holeBytes(folder: string): Promise<number> {
+async function holeBytes(folder: string, signal?: AbortSignal): Promise<number> {
   const argv = ['find', folder, '-type', 'f', '-size', '+64M', '-printf', '%i %s %b\\n'] as const;
-  const { stdout } = await exec(argv, { env: toolEnvironment(), timeoutMs: MEASURE_TIMEOUT_MS });
+  const { stdout } = await exec(argv, toolOptions(signal));
   let sum = 0;
   // du counts a file with several names once.
   for (const line of new Set(stdout.match(/^\d+ \d+ \d+$/gm))) {
@@ -93,9 +94,9 @@ async function holeBytes(folder: string): Promise<number> {
 }
 
 /** The bytes that a folder needs in a volume. Its own file system may compress, so the lengths of the files count. */
-export async function contentBytes(folder: string): Promise<number> {
-  const bytes = Math.max(0, (await sumOf(folder, '--bytes')) - (await holeBytes(folder)));
-  return bytes + (await sumOf(folder, '--inodes')) * SHARE_BYTES_PER_INODE;
+export async function contentBytes(folder: string, signal?: AbortSignal): Promise<number> {
+  const bytes = Math.max(0, (await sumOf(folder, '--bytes', signal)) - (await holeBytes(folder, signal)));
+  return bytes + (await sumOf(folder, '--inodes', signal)) * SHARE_BYTES_PER_INODE;
 }
 
 /** The size of each image and the content of each share, in MiB. Rejects with a `DriverFailure`. */
@@ -103,12 +104,13 @@ export async function measurePlaces(
   layout: Layout,
   name: string,
   places: readonly Place[],
+  signal?: AbortSignal,
 ): Promise<{ path: string; mib: number }[]> {
   for (const place of places) await checkAdoptable(layout, name, place);
   const measured = [];
   for (const { type, path } of places) {
     const full = layout.path(name, path);
-    const bytes = type === 'share' ? await contentBytes(full) : (await lstat(full)).size;
+    const bytes = type === 'share' ? await contentBytes(full, signal) : (await lstat(full)).size;
     measured.push({ path, mib: Math.max(1, Math.ceil(bytes / MIB)) });
   }
   return measured;
