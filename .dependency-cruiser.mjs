@@ -104,13 +104,18 @@ export default {
     layer('join', ['base', 'model', 'wire'], 'join is what a host needs before it is a member.'),
     layer(
       'ports',
-      ['base', 'model', 'machine', 'raft', 'wire'],
+      ['api', 'base', 'model', 'machine', 'raft', 'wire'],
       'Ports are types that the shell and the simulator implement.',
     ),
     layer(
       'host',
       ['base', 'model', 'machine', 'ports', 'wire', 'lease'],
       'Host reconcilers turn desired and observed state into actions.',
+    ),
+    layer(
+      'deploy',
+      ['api', 'base', 'model', 'machine', 'collection', 'ports', 'host/worker.ts'],
+      "A deploy turns a host's declarations into requests to the API.",
     ),
     layer('guest', ['base', 'model'], 'guest writes the flake of a VM from what the model says of it.'),
     layer('runner', ['base', 'model', 'guest'], 'runner writes the runner and the seed of an image-based VM.'),

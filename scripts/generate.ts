@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { GUEST_FACTS_FILE } from '@n3x/core/guest/guest-facts';
 import { LIVE_MODULE } from '@n3x/core/guest/runner-modules';
 import { SECRETS_MODULE } from '@n3x/core/guest/secrets';
 import { OWN_FLAKE_MODULE } from '@n3x/core/guest/switch-module';
@@ -9,6 +10,7 @@ import './operations.ts';
 import { ROOT } from './reporting/suites.ts';
 
 const FILES = {
+  'nix/guest-facts.nix': GUEST_FACTS_FILE,
   'nix/guest-live.nix': LIVE_MODULE,
   'nix/guest-secrets.nix': SECRETS_MODULE,
   'nix/guest-switch.nix': OWN_FLAKE_MODULE,

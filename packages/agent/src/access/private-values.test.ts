@@ -52,12 +52,12 @@ const ROWS: Readonly<Record<string, string>> = {
     cycleHost deleteBackup deleteChannel deleteDevice deleteFollow deleteImage deleteLinkProfile deleteNetwork
     deletePolicy deletePowerMethod deleteProject deleteSecret deleteSet deleteSnapshot deleteUser deleteVm
     deleteVolume deliverSecret detachVolume drainHost drawRecoveryKey examineHost examineJoin examineLocal
-    explainSet explainVm exportVm failoverVm getAudit getBackupFile getBackupJob getBackupManifest getCoverage
+    explainSet explainVm exportVm failoverVm forgetDeploy getAudit getBackupFile getBackupJob getBackupManifest getCoverage
     getDevice getDiscovery getDrain getFollow getHealth getHistory getHost getHostAnnotations getHostDrift
     getHostForecast getHostPower getHostProgress getHostUsage getHostUsageHistory getImage getLocal getLocalAudit
     getLocalAuditProof getLock getMetrics getNetwork getOpenApi getPolicy getPowerSwitch getProjectAnnotations
     getSecret getSnapshot getSupportPart getUsage getUser getVersion getVmAnnotations getVmExport getVmGuest
-    getVmUsage getVmUsageHistory getVolume grantRole growVolume importVm initCluster inviteSelf inviteUser
+    getVmUsage getVmUsageHistory getVolume grantRole growVolume handOver importVm initCluster inviteSelf inviteUser
     joinCluster leaveCluster listBackupFiles listBackupJobs listBackupSchedules listBackupTargets listBackups
     listChannels listDevices listFollows listFound listGenerations listHostDevices listHosts listImages listKeys
     listLinkProfiles listLocks listNetworks listOrphans listPolicies listPools listRoles listSecrets listSnapshots

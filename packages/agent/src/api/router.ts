@@ -35,6 +35,7 @@ import { BACKUP_SETTING_HANDLERS } from './handlers/backup-settings.ts';
 import { CHANNEL_HANDLERS } from './handlers/channels.ts';
 import { CLONE_HANDLERS } from './handlers/clones.ts';
 import { COLLECTION_HANDLERS } from './handlers/collections.ts';
+import { DEPLOY_HANDLERS } from './handlers/deploys.ts';
 import { DEVICE_HANDLERS } from './handlers/devices.ts';
 import { DOCTOR_HANDLERS } from './handlers/doctor.ts';
 import { FOLLOW_HANDLERS } from './handlers/follows.ts';
@@ -111,6 +112,7 @@ const JSON_HANDLERS: { readonly [Id in JsonId]: JsonHandler<Id> } = {
   ...VM_RESTORE_HANDLERS,
   ...CHANNEL_HANDLERS,
   ...FOLLOW_HANDLERS,
+  ...DEPLOY_HANDLERS,
   ...DEVICE_HANDLERS,
   ...NETBOOT_HANDLERS,
   ...COLLECTION_HANDLERS,

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Duplex, duplexPair, PassThrough, Readable } from 'node:stream';
 import type { FoundVmView, OrphanView } from '@n3x/core/api/adoption-routes';
+import type { HandOver } from '@n3x/core/api/deploy-routes';
 import type { LocalStatus } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import { Archive } from '@n3x/core/history/archive';
@@ -392,6 +393,14 @@ export class TestHost implements ApiBackend {
   readonly findSources: ApiBackend['findSources'] = async ({ nixpkgs = 'github:NixOS/nixpkgs' }) => ({
     nixpkgs: { ref: nixpkgs },
   });
+
+  /** What this host's configuration has handed over. */
+  handedOver: HandOver | undefined;
+  readonly handOvers: ApiBackend['handOvers'] = {
+    set: async (handOver) => {
+      this.handedOver = handOver;
+    },
+  };
 
   readonly adoption: HostAdoption = {
     found: async () => this.foundVms,

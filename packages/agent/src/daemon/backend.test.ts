@@ -35,6 +35,9 @@ t.test('a VM that its host does not have is not found, and no bug', async (t) =>
     get journal(): never {
       throw new Error('not needed');
     },
+    get handOvers() {
+      return unused();
+    },
     get disks() {
       return unused();
     },

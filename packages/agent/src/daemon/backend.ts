@@ -68,6 +68,7 @@ export interface BackendDaemon extends DiagnosedDaemon {
   readonly system: SystemDriver;
   readonly snapshots: SnapshotDriver;
   readonly tracing: Tracing;
+  readonly handOvers: ApiBackend['handOvers'];
   readonly peerId: string;
   readonly addresses: string[];
   readonly uptimeSeconds: number;
@@ -323,6 +324,10 @@ export class DaemonBackend implements ApiBackend {
     progressOf(this.#daemon.requireMember(), this.#daemon.snapshots, subject);
 
   readonly findSources: ApiBackend['findSources'] = (asked, nix) => this.#daemon.driver.sources.latest(asked, nix);
+
+  get handOvers(): ApiBackend['handOvers'] {
+    return this.#daemon.handOvers;
+  }
 
   get adoption(): HostAdoption {
     return hostAdoption(this.#daemon.driver);

@@ -5,7 +5,7 @@
  * daemon that takes part in that cluster.
  */
 import { randomBytes, randomUUID } from 'node:crypto';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { ClusterRestoreRequest, ClusterRestoreView } from '@n3x/core/api/cluster-restore';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
@@ -25,6 +25,7 @@ import { N3X_VERSION } from '../base/version.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { applyReload, type LoadedConfig, loadConfig, planReload, withMemberName } from '../config/load.ts';
 import { configuredPorts } from '../config/ports.ts';
+import { HandOvers } from '../deploy/hand-overs.ts';
 import type { FenceDirectory } from '../drivers/fence/fence-directory.ts';
 import { isShuttingDown } from '../drivers/host/host-shutdown.ts';
 import { DiskHealth } from '../drivers/smart/disk-health.ts';
@@ -83,6 +84,7 @@ export class Daemon {
   readonly remote: RemoteApi;
   readonly tracing: Tracing = new Tracing(this, N3X_VERSION);
   readonly metrics: DaemonMetrics;
+  readonly handOvers: HandOvers;
   readonly #startedAtMs = performance.now();
   #loadedConfig: LoadedConfig;
   #facts: HostFacts;
@@ -124,6 +126,9 @@ export class Daemon {
         accept: (stream, entrance) => this.#accept(stream, entrance),
       },
       () => this.#member?.tell(this.#hostInfo()),
+    );
+    this.handOvers = new HandOvers(dirname(this.config.api.socket), (handOver) =>
+      this.#member?.shell.handle({ type: 'handedOver', handOver }),
     );
     this.metrics = createDaemonMetrics(this, this.#data, this.#copyPace, () => this.#facts);
     this.#addresses = new AddressWatch(addressFinder(this.config, this.#node, this.#journal), (addresses) => {
@@ -483,6 +488,7 @@ export class Daemon {
     this.#standby.watch();
     this.#mirrors.watch();
     this.#system.observeAgain();
+    await this.handOvers.repeat();
     this.#journal.log('info', 'daemon.member', { cluster: membership.clusterId, hostId: membership.hostId });
   }
 

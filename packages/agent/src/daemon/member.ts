@@ -28,8 +28,10 @@ import type { ChangeRecorder } from '../audit/change-recorder.ts';
 import { storedPosition } from '../audit/stored-position.ts';
 import { BackupDriver } from '../backups/backup-driver.ts';
 import type { MemberView } from '../base/mark.ts';
+import type { SendOwnRequest } from '../base/own-request.ts';
 import type { Pace } from '../base/pace.ts';
 import type { AgentConfig } from '../config/config.ts';
+import { DeployDriver } from '../deploy/deploy-driver.ts';
 import { removeShaping, shapingPort } from '../drivers/network/host-shaping.ts';
 import { NetworkDriver } from '../drivers/network/network-driver.ts';
 import { NotifyDriver } from '../drivers/notify/notify-driver.ts';
@@ -40,7 +42,6 @@ import type { VolumeDriver } from '../drivers/storage/volume-driver.ts';
 import { VolumeServer } from '../drivers/storage/volumes/volume-server.ts';
 import type { LiveCluster } from '../drivers/vm/live/session.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
-import type { FollowContext } from '../follow/context.ts';
 import { FollowDriver } from '../follow/follow-driver.ts';
 import type { BootServer } from '../netboot/boot-server.ts';
 import { narHashOf } from '../nix/flake-lock.ts';
@@ -77,7 +78,8 @@ export interface MemberComponents {
   readonly data: DataDirectory;
   readonly node: PeerNode;
   /** The driver of the VMs. */
-  readonly driver: DriverPort & Pick<MicrovmDriver, 'serveStore' | 'transfers' | 'processes' | 'userFilter'>;
+  readonly driver: DriverPort &
+    Pick<MicrovmDriver, 'serveStore' | 'transfers' | 'processes' | 'userFilter' | 'examineDeclared' | 'adopt'>;
   readonly fence: FencePort;
   /** The deadline that an earlier n3xd left in the fencing watchdog. Undefined when it does not exist. */
   readonly fencedUntilMs: number | undefined;
@@ -99,8 +101,7 @@ export interface MemberComponents {
   rotateTls(): Promise<unknown>;
   /** Called when another member opens a tunnel to this host's API server. */
   onTunnel(duplex: Duplex, hostId: number): void;
-  /** Sends a request to this host's own API server, on behalf of a follow (which tracks a Git branch). */
-  readonly sendOwnRequest: FollowContext['send'];
+  readonly sendOwnRequest: SendOwnRequest;
 }
 
 /** Information that a host reports about itself. */
@@ -146,6 +147,7 @@ export class Member {
   readonly forMoves: LiveCluster;
   readonly #notify = new NotifyDriver((token, failure) => this.shell.handle({ type: 'notifyDone', token, failure }));
   readonly #follows: FollowDriver;
+  readonly #deploys: DeployDriver;
   #addresses: readonly string[] = [];
   #superseded = false;
 
@@ -208,6 +210,10 @@ export class Member {
       },
       (token, outcome) => this.shell.handle({ type: 'followDone', token, outcome }),
     );
+    this.#deploys = new DeployDriver(
+      { hostId: membership.hostId, driver, send: components.sendOwnRequest, loop: () => this.shell },
+      (token, outcome) => this.shell.handle({ type: 'deployDone', token, outcome }),
+    );
     this.shell = new LoopShell(
       {
         ...DEFAULT_LOOP_OPTIONS,
@@ -230,6 +236,7 @@ export class Member {
         shaping: shapingPort((input) => this.shell.handle(input)),
         notify: this.#notify,
         follow: this.#follows,
+        deploy: this.#deploys,
         netboot: this.netboot,
         secrets: { perform: (token, action) => this.secrets.perform(token, action) },
         mirrors: components.mirrors,
@@ -540,6 +547,7 @@ export class Member {
     this.#losses.stop();
     this.#notify.close();
     await this.#follows.stop();
+    await this.#deploys.stop();
     await this.history.stop();
     await this.netboot?.stop();
     await this.#keyKeeper.stop();

@@ -27,6 +27,14 @@ async function fetchBranch({ nix, dataDir, name: host }: FollowContext, follow: 
 }
 
 /**
+ * A commit with harms has waited for its approval. Its steps are not judged singly, because a later one may make up for an
+ * earlier one, as when a schedule and its VMs get a new label.
+ */
+function requestFields(follow: Follow, commit: string) {
+  return { followed: { follow, commit }, acceptsHarms: true };
+}
+
+/**
  * Sends the plan's apply requests as dry runs, to find out before any change whether the API or the follow's key would
  * refuse them.
  */
@@ -37,7 +45,7 @@ async function dryRunPlan(
   plan: CommitPlan,
   signal: AbortSignal,
 ) {
-  const common = { follow, commit, isDryRun: true };
+  const common = { ...requestFields(follow, commit), isDryRun: true };
   for (const [name, steps] of Map.groupBy(plan.steps, ({ collection }) => collection)) {
     const body = applyRequest(context.state(), follow, steps);
     await context.send({ ...common, operation: 'applyCollection', name, body }, signal);
@@ -84,7 +92,7 @@ async function sendRequest(
   signal: AbortSignal,
 ) {
   const { change } = follow;
-  const common = { follow, commit: change.commit, isDryRun: false };
+  const common = requestFields(follow, change.commit);
   const step = type === 'apply' ? nextStepOf(change) : undefined;
   if (step === undefined)
     return await context.send(

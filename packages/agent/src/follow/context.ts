@@ -1,19 +1,8 @@
 /** What the follow port needs from its daemon. */
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { SourceRefs } from '@n3x/core/model/cluster/sources';
-import type { Follow } from '@n3x/core/model/follow/follow';
+import type { SendOwnRequest } from '../base/own-request.ts';
 import type { NixOptions } from '../nix/nix-calls.ts';
-
-/** A request of a follow to this host's API. */
-export interface OwnRequest {
-  readonly operation: 'createRollout' | 'applyCollection';
-  /** The name in its path. */
-  readonly name?: string;
-  readonly body: object;
-  readonly follow: Follow;
-  readonly commit: string;
-  readonly isDryRun: boolean;
-}
 
 /** The daemon, as the follow port sees it. */
 export interface FollowContext {
@@ -26,6 +15,5 @@ export interface FollowContext {
   /** This host's `nix.nixpkgs` and `nix.microvm`. */
   readonly sources: SourceRefs;
   state(): ClusterState;
-  /** Resolves with whether the request has changed anything. Rejects with its error. */
-  send(request: OwnRequest, signal: AbortSignal): Promise<boolean>;
+  readonly send: SendOwnRequest;
 }

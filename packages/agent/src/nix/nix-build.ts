@@ -5,9 +5,8 @@
 
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { LIST_PLACES, readPlaces } from '@n3x/core/guest/data-places';
-import { configurationPath, findGuest, guestName, STATIC_ADDRESSES } from '@n3x/core/guest/flake-guest';
-import { COUNT_DISKS } from '@n3x/core/guest/runner-modules';
+import { configurationPath, findGuest, guestName } from '@n3x/core/guest/flake-guest';
+import { addressFacts, GUEST_FACTS, guestFactsSchema } from '@n3x/core/guest/guest-facts';
 import type { Pin } from '@n3x/core/model/vm/built';
 import { parseAttribute } from '@n3x/core/model/vm/flake-attribute';
 import type { Evaluated } from '@n3x/core/model/vm/revision';
@@ -26,7 +25,7 @@ import {
   storedSource,
   withoutLastModified,
 } from './flake-lock.ts';
-import { addressFacts, foundGuestSchema, guestFacts, missingGuest } from './found-guest.ts';
+import { foundGuestSchema, missingGuest, withGuestAttribute } from './found-guest.ts';
 import { foreignRepositoryFailure } from './git-owner.ts';
 import { callNix, type NixOptions, type NixResult, storeProgram } from './nix-calls.ts';
 import { classifyNixFailure } from './nix-failure.ts';
@@ -422,10 +421,9 @@ export class Nix {
     if (result.code !== 0) throw await this.#failureOf(target, result, signal);
     const { guests } = parseEvalOutput(z.object({ guests: z.array(z.string()).optional() }), result, target);
     if (guests !== undefined) throw missingGuest(target, guestName(attribute, vm), guests);
-    const found = parseEvalOutput(foundGuestSchema, result, target);
-    const { vcpu, mem, disks, places, taps, derivation } = parseEvalOutput(resourcesSchema, result, target);
-    const resources = { vcpu, memoryMib: mem, disks, places, ...(taps.length === 0 ? {} : { taps }) };
-    return { path: found.path, derivation, resources: { ...resources, ...guestFacts(attribute, vm, found) } };
+    const { path, derivation } = parseEvalOutput(foundGuestSchema, result, target);
+    const facts = parseEvalOutput(guestFactsSchema, result, target);
+    return { path, derivation, resources: withGuestAttribute(facts, attribute, vm, path) };
   }
 
   /** Turns a failed call of Nix into a `DriverFailure`, with advice where the cause is known. */
@@ -475,17 +473,6 @@ const NO_ATTRIBUTE = /does not provide attribute/;
 /** Nix prints this when Git, or the library in its place, refuses to read a repository. There are other causes too. */
 const GIT_REFUSES = /not owned by current user|dubious ownership|program 'git' failed/;
 
-/** Expression that reads a configuration. A flake without microvm.nix's module need not declare interfaces. */
-const RESOURCES = `microvm: { inherit (microvm) vcpu mem; disks = (${COUNT_DISKS}) microvm; places = (${LIST_PLACES}) microvm; taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") (microvm.interfaces or [ ])); }`;
-const resourcesSchema = z.object({
-  vcpu: z.int().min(1),
-  mem: z.int().min(1),
-  disks: z.int().min(0),
-  places: z.unknown().optional().transform(readPlaces),
-  taps: z.array(z.object({ name: z.string(), mac: z.string() })).default([]),
-  derivation: z.string().optional(),
-});
-
 /**
  * The Nix function with which n3xd evaluates a guest. It takes the configuration that `attribute` names. With `variant`,
  * a function of the evaluated guest, it reads that function's result, and adds the `derivation` of its runner.
@@ -495,12 +482,9 @@ export function guestReader(attribute: string, vm: string, variant?: string): st
     let
       found = (${findGuest(attribute, vm)}) system;
       config = ${variant === undefined ? 'found.config' : `((${variant}) found.guest).config`};
-      isConnected = builtins.any (one: one.type != "user") (config.microvm.interfaces or [ ]);
     in
-    if found ? guests then found else (${RESOURCES}) config.microvm // {
+    if found ? guests then found else (${GUEST_FACTS}) config // {
       inherit (found) path;
-      vsockCid = config.microvm.vsock.cid or null;
-      addresses = if isConnected then (${STATIC_ADDRESSES}) config else [ ];
       ${variant === undefined ? '' : 'derivation = config.microvm.declaredRunner.drvPath;'}
     }`;
 }

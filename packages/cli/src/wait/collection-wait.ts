@@ -18,7 +18,8 @@ import { checkGoal, type GoalState } from './vm-goal.ts';
 const PAUSE_MS = 1000;
 const REACHED: GoalState = { type: 'reached' };
 
-function vmGoalState(vm: VmView, applyIndex: number): GoalState {
+/** The state of a VM after the apply at `applyIndex`. */
+export function vmGoalState(vm: VmView, applyIndex: number): GoalState {
   // A rollback can happen before the first check, so it is detected by its index being later than that of the apply.
   if (vm.revision?.restores !== undefined && vm.revision.index > applyIndex) {
     return { type: 'overtaken', text: `it rolled back to generation ${vm.revision.restores}` };
@@ -27,8 +28,8 @@ function vmGoalState(vm: VmView, applyIndex: number): GoalState {
   return checkGoal(vm.power === 'stopped' ? 'stopped' : isBuilt ? 'running' : 'updated', vm, vm);
 }
 
-function setGoalState(set: SetView, { fields }: Planned): GoalState {
-  const isUpdated = fields.some(({ path }) => path.startsWith('template.'));
+/** The state of a set after an apply. */
+export function setGoalState(set: SetView, isUpdated: boolean): GoalState {
   // If the apply changed the template, judge the newest revision, because the set may already have rolled back from it.
   // Otherwise judge the current one.
   const revision = set.revisions.findLast(({ number, restores }) =>
@@ -43,10 +44,12 @@ function setGoalState(set: SetView, { fields }: Planned): GoalState {
 function stateOf(planned: Planned, found: VmView | SetView | undefined, applyIndex: number): GoalState {
   if (planned.action === 'delete') return found?.deleting ? { type: 'waiting', text: 'is being deleted' } : REACHED;
   if (found === undefined || found.deleting) return { type: 'overtaken', text: 'someone else deleted it' };
-  return found.kind === 'vm' ? vmGoalState(found, applyIndex) : setGoalState(found, planned);
+  const isUpdated = planned.fields.some(({ path }) => path.startsWith('template.'));
+  return found.kind === 'vm' ? vmGoalState(found, applyIndex) : setGoalState(found, isUpdated);
 }
 
-function listGuests(context: Context, deadline: Deadline) {
+/** All VMs, and all sets. */
+export function listGuests(context: Context, deadline: Deadline) {
   const read = { deadline, signal: context.terminal.interrupted, query: { consistency: 'linearizable' } } as const;
   return Promise.all([context.call('listVms', read), context.call('listSets', read)]);
 }

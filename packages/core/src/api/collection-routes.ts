@@ -69,19 +69,22 @@ export function firstDuplicate(objects: readonly Pick<Declaration, 'kind' | 'nam
   return undefined;
 }
 
+/** The objects of one collection. */
+export const declarationsSchema = z
+  .array(declarationSchema)
+  .max(DECLARED_MAX)
+  .superRefine((objects, context) => {
+    const duplicate = firstDuplicate(objects);
+    if (duplicate === undefined) return;
+    context.addIssue({
+      code: 'custom',
+      path: [duplicate[1], 'name'],
+      message: `objects[${duplicate[0]}] has the same name`,
+    });
+  });
+
 const planRequestSchema = z.strictObject({
-  objects: z
-    .array(declarationSchema)
-    .max(DECLARED_MAX)
-    .superRefine((objects, context) => {
-      const duplicate = firstDuplicate(objects);
-      if (duplicate === undefined) return;
-      context.addIssue({
-        code: 'custom',
-        path: [duplicate[1], 'name'],
-        message: `objects[${duplicate[0]}] has the same name`,
-      });
-    }),
+  objects: declarationsSchema,
   /** Delete the members of the collection that `objects` does not name. Their volumes are kept. */
   prune: z.boolean().default(false),
   /** Take over objects that were made by hand or by another collection. */

@@ -10,6 +10,7 @@ import { BACKUP_CONTENT_ROUTES } from './backup-content-routes.ts';
 import { CLONE_ROUTES } from './clone-routes.ts';
 import { CLUSTER_ROUTES } from './cluster-routes.ts';
 import { COLLECTION_ROUTES } from './collection-routes.ts';
+import { DEPLOY_ROUTES } from './deploy-routes.ts';
 import { DEVICE_ROUTES } from './device-routes.ts';
 import { DOCTOR_ROUTES } from './doctor-routes.ts';
 import { FOLLOW_ROUTES } from './follow-routes.ts';
@@ -86,6 +87,7 @@ export const ROUTES = {
   ...NETWORK_ROUTES,
   ...COLLECTION_ROUTES,
   ...FOLLOW_ROUTES,
+  ...DEPLOY_ROUTES,
 } as const satisfies Readonly<Record<string, Route>>;
 
 /** Name of a route. */

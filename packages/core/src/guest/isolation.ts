@@ -12,6 +12,10 @@ const EMPTY_IMAGE_MIB = 1024;
 /** Flags of the hypervisors that give a guest a link. */
 const LINK_FLAGS = 'netdev|nic|net|tap-name|tap-fd|host-ip';
 
+/** Why a runner that a host's configuration has built cannot be isolated. */
+export const NO_TEST_OF_PREBUILT =
+  'its host has built the guest, so n3x cannot take its links down for a test: check the backup with `n3xctl backup verify`';
+
 /** The VM of a test. */
 interface TestVm {
   readonly allocation: Allocation;

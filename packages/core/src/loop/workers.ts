@@ -4,6 +4,7 @@
  */
 
 import { assert } from '../base/assert.ts';
+import { DeployWorker } from '../deploy/worker.ts';
 import { BackupWorker } from '../host/backups/worker.ts';
 import { ChannelWorker } from '../host/channels/worker.ts';
 import { FollowWorker } from '../host/follow/worker.ts';
@@ -39,6 +40,7 @@ const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[
   ShapingWorker,
   ChannelWorker,
   FollowWorker,
+  DeployWorker,
   SecretWorker,
   StopOrderWorker,
   VmWorker,

@@ -3,6 +3,7 @@ import { BACKUP } from './backup/kind.ts';
 import { CHANNEL } from './channel/kind.ts';
 import { CLUSTER } from './cluster/kind.ts';
 import { COLLECTION } from './collection/kind.ts';
+import { DEPLOY } from './deploy/kind.ts';
 import { DEVICE } from './device/kind.ts';
 import { FOLLOW } from './follow/kind.ts';
 import { HOST } from './host/kind.ts';
@@ -43,4 +44,5 @@ export const KINDS = [
   USER,
   COLLECTION,
   FOLLOW,
+  DEPLOY,
 ] as const;

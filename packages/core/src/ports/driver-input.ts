@@ -2,6 +2,7 @@
 import type { Cursor } from '../model/backup/backup-job.ts';
 import type { HostFacts, HostSettings } from '../model/host/host.ts';
 import type { BackupOutcome } from './backups.ts';
+import type { DeployInput } from './deploy.ts';
 import type { DriverOutcome, ObservedVm } from './driver.ts';
 import type { FollowOutcome } from './follow.ts';
 import type { ImageInput } from './images.ts';
@@ -41,6 +42,7 @@ export type DriverInput =
   | { readonly type: 'standbyDone'; readonly token: number; readonly outcome: DriverOutcome }
   /** All runners that the host holds in advance. */
   | { readonly type: 'standbyObserved'; readonly held: readonly HeldRunner[] }
+  | DeployInput
   | SecretInput
   | ImageInput
   | ShapingInput

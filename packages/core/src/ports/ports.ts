@@ -4,6 +4,7 @@ import type { Random } from '../base/random.ts';
 import type { AuditPort } from './audit.ts';
 import type { BackupPort } from './backups.ts';
 import type { ClientPort } from './client.ts';
+import type { DeployPort } from './deploy.ts';
 import type { DriverPort } from './driver.ts';
 import type { FencePort } from './fence.ts';
 import type { FollowPort } from './follow.ts';
@@ -44,6 +45,8 @@ export interface Ports {
   readonly notify?: NotifyPort;
   /** Without it, follows wait while this host leads. */
   readonly follow?: FollowPort;
+  /** Without it, the host's configuration hands nothing over. */
+  readonly deploy?: DeployPort;
   /** Without it, the cluster must have no secrets. */
   readonly secrets?: SecretPort;
   /** Only boot servers have it. */

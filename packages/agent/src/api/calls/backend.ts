@@ -28,6 +28,7 @@ import type { AccessHost } from '../../access/access-host.ts';
 import type { AuditLog } from '../../audit/audit-log.ts';
 import type { BackupDriver } from '../../backups/backup-driver.ts';
 import type { Clients } from '../../base/clients.ts';
+import type { HandOvers } from '../../deploy/hand-overs.ts';
 import type { DeviceHost } from '../../drivers/devices/host-needs.ts';
 import type { HostPower } from '../../drivers/host/host-shutdown.ts';
 import type { Compared, Comparison, SystemFacts } from '../../drivers/system/inspection.ts';
@@ -180,6 +181,7 @@ export interface ApiBackend extends AccessHost {
   /** The keys with which this member opens secrets. */
   keyring(): Promise<Keyring>;
   readonly adoption: HostAdoption;
+  readonly handOvers: Pick<HandOvers, 'set'>;
   /** Looks up the latest sources for guests on this host. */
   readonly findSources: SourceKeeper['latest'];
   readonly backups: Pick<BackupDriver, 'restic' | 'clients'>;

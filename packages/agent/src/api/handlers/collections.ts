@@ -153,7 +153,7 @@ async function applyCollection(call: Call<'applyCollection'>): Promise<RouteResu
   const refused = view.objects.find(({ action }) => action === 'refuse');
   if (refused !== undefined) {
     const message = `nothing was done, because of ${referenceText(refused)}: ${refused.notes[0]}`;
-    throw new N3xError('N3X_REFUSED', message, { details: { errorCode: refused.errorCode } });
+    throw new N3xError('N3X_REFUSED', message, { details: { errorCode: refused.errorCode, why: refused.notes[0] } });
   }
   if (writes) {
     call.caller.permit(command);

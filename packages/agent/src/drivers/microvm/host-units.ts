@@ -18,6 +18,11 @@ export async function isDeclarative(units: string, name: string): Promise<boolea
   return unit?.isFile() === true;
 }
 
+/** Whether that unit leaves the VM alone while n3x has it, as `nix/deploy-units.nix` makes it do. */
+export async function yieldsToN3x(units: string, name: string): Promise<boolean> {
+  return /^X-YieldsToN3x=true$/m.test((await readIfThere(join(units, `install-microvm-${name}.service`))) ?? '');
+}
+
 /** Whether the host starts the VM at each boot and `nixos-rebuild switch`, because it is in `microvm.autostart`. */
 export async function isAutostarted(units: string, name: string): Promise<boolean> {
   const lines = (await readIfThere(join(units, 'microvms.target')))?.split('\n') ?? [];

@@ -44,7 +44,7 @@ import { HOST_MARK_FILE, type MemberView, readMark, writeMark } from '../../base
 import type { Owner } from '../../base/owner.ts';
 import { clearDirectory, hasOnly } from '../../base/set-aside.ts';
 import { guardDirectory, takeDirectory } from './guard-directory.ts';
-import { hasUnitSettings, isAutostarted, isDeclarative, MOVED_MARK, SYSTEM_UNITS } from './host-units.ts';
+import { hasUnitSettings, isAutostarted, isDeclarative, MOVED_MARK, SYSTEM_UNITS, yieldsToN3x } from './host-units.ts';
 import { MARKER_FILE, type Marker, readMarker, writeMarker } from './marker.ts';
 import { isVmFile } from './own-files.ts';
 
@@ -160,11 +160,15 @@ export class Layout {
   }
 
   /**
-   * Returns who owns the VM. A VM of the host's own configuration, or with a marker that n3x cannot read, is foreign.
+   * Returns who owns the VM. A VM that the host's own configuration installs, or with a marker that n3x cannot read, is foreign.
    * As a side effect, it guards a directory that has a marker and is not guarded yet.
    */
   async claim(name: string): Promise<Claim> {
-    return (await this.isDeclarative(name)) ? { kind: 'foreign' } : await this.claimByFiles(name);
+    if (!(await this.isDeclarative(name))) return await this.claimByFiles(name);
+    if (!(await yieldsToN3x(this.#options.systemUnits ?? SYSTEM_UNITS, name))) return { kind: 'foreign' };
+    // The VM stays n3x's until its release, and may come home for that.
+    const claim = await this.claimByFiles(name);
+    return claim.kind === 'managed' || (await this.hasMovedMark(name)) ? claim : { kind: 'foreign' };
   }
 
   /** Whether the host's own configuration installs a VM of this name. */
@@ -188,7 +192,8 @@ export class Layout {
     return await hasUnitSettings(this.#options.systemUnits ?? SYSTEM_UNITS, name);
   }
 
-  async #hasMovedMark(name: string): Promise<boolean> {
+  /** Whether the directory has {@link MOVED_MARK}. */
+  async hasMovedMark(name: string): Promise<boolean> {
     const current = await unlessMissing(lstat(this.path(name, 'current')));
     return current?.isDirectory() === true && (await exists(this.path(name, MOVED_MARK)));
   }
@@ -221,7 +226,7 @@ export class Layout {
 
   /** Whether a directory has a marker or a link to a runner, even a broken one. */
   async #hasVmFiles(name: string): Promise<boolean> {
-    if (await this.#hasMovedMark(name)) return false;
+    if (await this.hasMovedMark(name)) return false;
     for (const entry of ['current', 'booted', MARKER_FILE]) {
       if ((await unlessMissing(lstat(this.path(name, entry)))) !== undefined) return true;
     }
@@ -340,9 +345,18 @@ export class Layout {
     // Until now, the VMs' user could replace it with a link.
     if (!(await lstat(directory)).isDirectory()) throw new FileRefused(directory, 'is not a directory');
     if (this.owner !== undefined) await takeDirectory(directory, this.owner);
-    if (await this.#hasMovedMark(name)) await this.removeFolder(name, 'current');
+    if (await this.hasMovedMark(name)) await this.removeFolder(name, 'current');
     await this.sign(directory);
     await writeMarker(directory, marker);
+  }
+
+  /** Makes sure that a microVM without a marker has a directory, and that it is no link of the VMs' user. */
+  async makeDirectory(name: string): Promise<void> {
+    const directory = this.directory(name);
+    await makeReadOnlyFor(this.#options.stateDir, this.owner);
+    await mkdir(directory, { recursive: true, mode: 0o755 });
+    const found = await lstat(directory);
+    if (found.isSymbolicLink() && found.uid === this.owner?.uid) throw new FileRefused(directory, 'is not a directory');
   }
 
   /** Changes the marker of a VM. Changes to one VM run one at a time. */

@@ -23,6 +23,7 @@ import { handOverText } from '../microvm/host-units.ts';
 import { type Layout, makeVmFilesPrivate, type VmRecords } from '../microvm/layout.ts';
 import { LIVE_FILE } from '../microvm/live-file.ts';
 import { MARKER_FILE, type Marker, type Run, writeMarker } from '../microvm/marker.ts';
+import { N3X_ONLY_FILE } from '../microvm/n3x-only.ts';
 import { PLACES_FILE } from '../microvm/places-file.ts';
 import { adoptPlaces } from './data-places.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
@@ -136,6 +137,34 @@ export class Adoption {
   }
 
   /**
+   * Returns the installed runner and the process of a guest of the host's configuration, which may be new. With `take`, it
+   * may be one that another cluster or host has left here. Changes nothing.
+   */
+  async examineDeclared(name: string, take: boolean): Promise<{ runner: string | undefined; pid: number | null }> {
+    const { layout } = this.#context;
+    const refuse = (why: string) => new DriverFailure('NotAdoptable', why, false);
+    if (await layout.hasMovedMark(name)) {
+      const mark = layout.path(name, 'current');
+      throw refuse(`it has moved away from this host, with its data. If it no longer exists, remove ${mark}`);
+    }
+    if ((await layout.claim(name)).kind === 'free') return { runner: undefined, pid: null };
+    const found = await this.inspect(name);
+    if (found.kind === 'managed' || found.kind === 'declarative') throw notAdoptable(found);
+    if (found.leftBy !== undefined && !take) {
+      const wayOut = 'join that cluster, or take it with `n3xctl host deploy --take`';
+      throw refuse(`${found.leftBy} made this microVM, and may still run it: ${wayOut}`);
+    }
+    return { runner: found.kind === 'foreign' ? await layout.readLink(name, 'current') : undefined, pid: found.pid };
+  }
+
+  /** Gives a new guest its runner, as microvm.nix's own unit does. */
+  async install(name: string, runner: string): Promise<void> {
+    const { layout } = this.#context;
+    await layout.makeDirectory(name);
+    await layout.setLink(name, 'current', runner);
+  }
+
+  /**
    * Takes over a microVM on this host by writing its marker. If its process runs, that becomes the VM's process. A
    * failure restores the former owner.
    */
@@ -214,7 +243,15 @@ export class Adoption {
     const inspected = await layout.claimByFiles(name);
     await supervisor.releaseProcess(name, inspected.kind === 'managed' ? inspected.marker.run : null);
     await layout.handBack(name);
-    for (const file of [START_ARGUMENTS, LIVE_FILE, GUEST_FILE, PLACES_FILE, MARKER_FILE, HOST_MARK_FILE])
+    for (const file of [
+      START_ARGUMENTS,
+      LIVE_FILE,
+      GUEST_FILE,
+      PLACES_FILE,
+      N3X_ONLY_FILE,
+      MARKER_FILE,
+      HOST_MARK_FILE,
+    ])
       await discard(join(layout.directory(name), file));
   }
 }

@@ -332,9 +332,18 @@ export class MicrovmDriver implements DriverPort {
     return await this.#adoption(request?.log).examine(name, source, signal);
   }
 
-  /** Starts to manage an existing microVM as `vm`. */
-  async adopt(vm: DriverVm, examined?: Adoptable): Promise<void> {
-    await this.#queue.run(vm.name, () => this.#adoption().adopt(vm, examined));
+  /** See {@link Adoption.examineDeclared}. */
+  async examineDeclared(name: string, take: boolean): ReturnType<Adoption['examineDeclared']> {
+    await this.#options.marks?.checkStateDirectory(this.#options.stateDir);
+    return await this.#adoption().examineDeclared(name, take);
+  }
+
+  /** Starts to manage a microVM as `vm`. One that does not exist yet gets `newRunner`. */
+  async adopt(vm: DriverVm, examined?: Adoptable, newRunner?: string): Promise<void> {
+    await this.#queue.run(vm.name, async () => {
+      if (newRunner !== undefined) await this.#adoption().install(vm.name, newRunner);
+      await this.#adoption().adopt(vm, examined);
+    });
     await this.#observer.observe();
   }
 

@@ -21,6 +21,7 @@ import { noteFile } from '../guests/running-guests.ts';
 import type { Claim, Layout } from '../microvm/layout.ts';
 import { observeLive } from '../microvm/live-file.ts';
 import type { Marker, Run } from '../microvm/marker.ts';
+import { markN3xOnly } from '../microvm/n3x-only.ts';
 import { readForwards, readRunner } from '../microvm/runner.ts';
 import { hasMountedShare, shareProblem } from '../storage/declared/attach.ts';
 import type { VmProcess } from '../usage/counters.ts';
@@ -422,6 +423,7 @@ export class Observer {
     try {
       // Keep a frozen guest registered, because only a registered guest can be thawed.
       if (isChanging && !vm.fenced && (await this.#options.frozen.poll(name, pid))) return undefined;
+      if (isChanging) await markN3xOnly(this.#options.layout, vm);
       const rules = {
         fenced: vm.fenced,
         stopSeconds: vm.spec.stopTimeoutSeconds,

@@ -28,6 +28,7 @@ import { handOverSockets } from '../microvm/guard-directory.ts';
 import { readGuest, writeGuest } from '../microvm/guest-file.ts';
 import { MOVED_MARK, movedText } from '../microvm/host-units.ts';
 import { type Marker, type StartCause, withoutStart } from '../microvm/marker.ts';
+import { markN3xOnly } from '../microvm/n3x-only.ts';
 import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/runner.ts';
 import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secrets-link.ts';
 import { writeTaps } from '../microvm/taps-file.ts';
@@ -375,6 +376,7 @@ export class VmActions {
     });
     await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch }));
     await forgetLostLease(layout, vm.name);
+    await markN3xOnly(layout, vm);
     const { generation, fenced } = vm;
     const stopSeconds = vm.spec.stopTimeoutSeconds;
     const notified = vm.spec.readiness.type === 'notify';

@@ -70,6 +70,9 @@ export function addCollections(program: Command, terminal: Terminal): void {
   program.command('__check-flake', { hidden: true }).action(async () => {
     await (await import('./flake/check.ts')).check(terminal);
   });
+  program.command('__check-host', { hidden: true }).action(async () => {
+    await (await import('./flake/host-file.ts')).checkHostFile(terminal);
+  });
   // n3xd runs this under the user account that it uses for flakes.
   program.command('__read-flake', { hidden: true }).action(async () => {
     await (await import('./flake/answer.ts')).answer(terminal);

@@ -67,6 +67,21 @@ export function addHosts(program: Command, terminal: Terminal): void {
 
 function addSystems(add: AddVerb): void {
   add({
+    name: 'deploy',
+    description: "hand this host's guests and collection to the cluster, as each switch does",
+    destructive: true,
+    work: { until: 'the changed guests are ready', waits: true },
+    examples: ['n3xctl host deploy', 'n3xctl host deploy --prune'],
+    notes: `It needs services.n3x.manageMicrovms or services.n3x.collection, and runs on the host itself.
+Run it by hand to try again, or to approve what a switch has left out.`,
+    load: async () => (await import('./deploy.ts')).deploy,
+  })
+    .option('--take', 'take over objects of the same names that were made by hand, or that others declare')
+    .option('--prune', 'delete what this host no longer declares; volumes are kept')
+    .option('--file <path>', 'what the configuration declares', '/etc/n3x/deploy.json')
+    .addOption(new Option('--at-boot', 'the host has just booted, perhaps an older generation').hideHelp())
+    .option(...YES);
+  add({
     name: 'generations',
     description: 'list the NixOS generations of a host: which one runs, and which one boots next',
     examples: ['n3xctl host generations n1'],

@@ -1,7 +1,4 @@
-/**
- * `vm adopt` takes over microVMs that the cluster does not manage. `vm release` stops managing a VM, and leaves its
- * guest as it is.
- */
+/** `vm adopt` takes over microVMs that the cluster does not manage. */
 
 import type { FoundVmView } from '@n3x/core/api/adoption-routes';
 import type { VmChangeResponse } from '@n3x/core/api/schemas';
@@ -12,8 +9,6 @@ import type { Context } from '../../invocation/context.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseFlake } from '../../sdk/requests/flake-reference.ts';
-import { TRANSFER_TIMEOUT_MS, waitForTransfer } from '../../wait/transfer-wait.ts';
-import { waitForBootIf } from '../../wait/vm-wait.ts';
 
 export interface AdoptOptions {
   readonly all?: true;
@@ -130,22 +125,5 @@ export async function adopt(context: Context, [name]: readonly string[], options
           ? `host ${host}: nothing to adopt\n`
           : adopted.map(({ vm }) => vmLine(vm, `adopted on ${host}`)).join(''),
     },
-  );
-}
-
-/** `vm release NAME`. */
-export async function release(context: Context, [name = '']: readonly string[]): Promise<void> {
-  context.refuseStale();
-  const ask = () => context.call('releaseVm', { params: { name } });
-  // If the VM's data is being transferred into volumes or back out of them, wait until that has ended, and ask again.
-  const answer = await ask().catch(async (error: unknown) => {
-    if (!(error instanceof N3xError) || error.details?.['isTransferring'] !== true) throw error;
-    await waitForBootIf(context, true, await waitForTransfer(context, name, context.deadline(TRANSFER_TIMEOUT_MS)));
-    return await ask();
-  });
-  context.showNotes(answer);
-  await context.show(
-    { name, ...answer },
-    { names: [name], text: () => `vm ${name}: released; n3x leaves its guest as it is now\n` },
   );
 }

@@ -486,9 +486,11 @@ For a guest of microvm.vms, first add its name to services.n3x.adoptedVms of its
     name: 'release',
     description: 'stop managing a VM, and leave it on its host',
     destructive: true,
-    examples: ['n3xctl vm release web'],
+    examples: ['n3xctl vm release web', 'n3xctl vm release --all'],
     notes:
       'Volumes for its own images and shares go back into its directory. That restarts the guest, and deletes their snapshots.',
-    load: async () => (await import('./adopt.ts')).release,
-  }).argument(...VM);
+    load: async () => (await import('./release.ts')).release,
+  })
+    .argument('[vm]', VM[1])
+    .option('--all', "bring the guests of this host's microvm.vms home, and release them");
 }

@@ -251,6 +251,8 @@ export const OPERATIONS = {
   pauseFollow: { method: 'POST', path: '/v1/follows/:name/pause' },
   resumeFollow: { method: 'POST', path: '/v1/follows/:name/resume' },
   approveFollow: { method: 'POST', path: '/v1/follows/:name/approve' },
+  handOver: { method: 'PUT', path: '/v1/local/deploy' },
+  forgetDeploy: { method: 'DELETE', path: '/v1/local/deploy' },
 } as const;
 
 /** The operations that may take long, with their default time limits. */

@@ -3,6 +3,7 @@
  * as nixpkgs, at a fixed version.
  */
 
+import { owningHost } from '../../machine/deploy/owners.ts';
 import { readyHosts } from '../../machine/standby/readiness.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isConfined } from '../../machine/user/guarded.ts';
@@ -10,7 +11,7 @@ import { isVouched } from '../../machine/vm/vouching.ts';
 import { clusterPins } from '../../model/cluster/sources.ts';
 import type { Host } from '../../model/host/host.ts';
 import type { Pin } from '../../model/vm/built.ts';
-import type { Vm } from '../../model/vm/vm.ts';
+import { isPrebuilt, type Vm } from '../../model/vm/vm.ts';
 import { usablePins } from './sources.ts';
 
 /** Maximum number of hosts that are asked for one path. */
@@ -35,7 +36,9 @@ function pinAt(pins: Iterable<Pin>, path: string): Pin | undefined {
  * absent). An agent must not be able to expose other files by naming them.
  */
 export function mayServe(state: ClusterState, hostId: number, path: string, name?: string): boolean {
-  for (const { status, revision } of name === undefined ? state.vms() : [state.vm(name) ?? []].flat()) {
+  for (const { spec, status, revision } of name === undefined ? state.vms() : [state.vm(name) ?? []].flat()) {
+    // No confined host can write a spec.
+    if (spec.source.kind === 'flake' && isPrebuilt(spec.source) && spec.source.ref === path) return true;
     if ([status.built, revision?.built].some((built) => built?.runner === path && isVouched(state, hostId, built)))
       return true;
     // A guest that has switched systems without a reboot still uses the runner that it booted.
@@ -93,7 +96,9 @@ export function peersFor(state: ClusterState, hostId: number, name: string, path
   const vm = state.vm(name);
   const vmsWithSource =
     pin === undefined ? [] : [...state.vms()].filter(({ status }) => pinAt(status.built?.pins ?? [], path));
+  const builder = owningHost(state, vm);
   const likely = new Set([
+    ...others.filter(({ id }) => id === builder?.id),
     ...(vm === undefined ? [] : [...readyHosts(state, vm).filter(({ id }) => id !== hostId), ...hostsOf([vm])]),
     ...rotated(hostsOf(vmsWithSource), hostId).slice(0, SOURCE_USERS_MAX),
     ...rotated(servers, hostId),

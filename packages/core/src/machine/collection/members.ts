@@ -5,6 +5,8 @@
 
 import { assert } from '../../base/assert.ts';
 import { DECLARED_KINDS, type DeclaredKind } from '../../model/collection/collection.ts';
+import { hostCollection } from '../../model/deploy/deploy.ts';
+import type { Host } from '../../model/host/host.ts';
 import { shownSource } from '../../model/image/image.ts';
 import type { Subjects } from '../../model/object-kinds.ts';
 import { wantedSpec } from '../../model/pending/pending.ts';
@@ -38,6 +40,12 @@ export function declarables(state: ClusterState): Declarable[] {
   return DECLARED_KINDS.flatMap((kind): Declarable[] => [...state.table(kind).all()]).filter(
     (object) => !isDeleting(object) && !('memberOf' in object),
   );
+}
+
+/** The host whose deploys apply this collection, if any. */
+export function hostOfCollection(state: ClusterState, collection: string | undefined): Host | undefined {
+  if (collection?.startsWith('host-') !== true) return undefined;
+  return [...state.hosts()].find(({ name, deploy }) => deploy !== undefined && hostCollection(name) === collection);
 }
 
 /** The objects of a collection. */
@@ -94,5 +102,7 @@ export function baseOf(state: ClusterState, collection: string, named: readonly 
       isDeleting(object),
     ],
   ]);
-  return recordHash(collection, Object.fromEntries(versions));
+  // So a late request of one deploy cannot take effect in the next.
+  const deploy = hostOfCollection(state, collection)?.deploy?.id;
+  return recordHash(collection, { ...Object.fromEntries(versions), ...(deploy && { deploy }) });
 }

@@ -46,6 +46,7 @@ import { maintenanceProblems } from './backup-maintenance.ts';
 import { comparisonProblems } from './comparisons.ts';
 import { copiesOf } from './copies.ts';
 import { fullShareProblem, unprotectedProblem } from './data-places.ts';
+import { deployProblems } from './deploys.ts';
 import { certificateExpiries, keyExpiries } from './expiries.ts';
 import { followProblems } from './follows.ts';
 import { harmfulEvents, lostWrites } from './losses.ts';
@@ -314,6 +315,7 @@ export function* clusterWarnings(state: ClusterState): Generator<Warning> {
   for (const host of state.hosts()) {
     yield* hostWarnings(host);
     yield* diskWarnings(host);
+    for (const { topic, code, message } of deployProblems(state, host)) yield warning(host, topic, code, message);
     for (const { topic, code, message } of poolSpaceProblems(state, host))
       yield warning(host, topic, code, `its ${message}`);
     const why = whyUnbootable(state, host);

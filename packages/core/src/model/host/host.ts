@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { divergenceSchema } from '../cluster/divergence.ts';
 import { refusalSchema } from '../cluster/refusal.ts';
 import { sourceRefsSchema } from '../cluster/sources.ts';
+import { deploySchema } from '../deploy/deploy.ts';
 import { processorSchema } from '../move/live.ts';
 import { annotationsSchema, type Labels, labelsSchema, nameSchema, nixSystemSchema } from '../names.ts';
 import { hostNetbootSchema } from '../netboot/boot-image.ts';
@@ -244,6 +245,8 @@ export const hostSchema = z.strictObject({
    * has failed.
    */
   shape: hostShapeSchema.optional(),
+  /** The last deploy, if its configuration hands guests or other objects to the cluster. */
+  deploy: deploySchema.optional(),
   /** Labels set through the API. They override those in the configuration file. Absent when there are none. */
   ownLabels: labelsSchema.optional(),
   /** Absent when there are none. */

@@ -26,7 +26,8 @@ export function needsOfSpec({ source }: VmSpec): Need[] {
 
 /** Like {@link needsOfSpec}, but a user's own flake counts too. */
 export function allNeeds(spec: VmSpec): Need[] {
-  return spec.source.kind === 'flake' ? [{ ref: spec.source.ref }] : needsOfSpec(spec);
+  const { source } = spec;
+  return source.kind === 'flake' && source.prebuilt === undefined ? [{ ref: source.ref }] : needsOfSpec(spec);
 }
 
 /** Returns the first pin that matches a need: by its role, or by its reference if the need has no role. */

@@ -8,11 +8,13 @@ import { deviceNameSchema, FUNCTIONS_MAX } from '../device/device.ts';
 import { attributeSchema, flakeRefSchema, nameSchema } from '../names.ts';
 import { macProblem } from '../network/mac.ts';
 import { networkChoiceSchema } from '../network/vm-address.ts';
+import { since } from '../since.ts';
 import { SSH_KEYS_MAX } from '../user/ssh-key.ts';
 import { sshKeySchema } from '../user/ssh-key-schema.ts';
 import { diskFileSystemSchema, volumeSizeSchema, volumeUidSchema } from '../volume/volume.ts';
 import { bootSchema, diskBusSchema, imageRefSchema } from './boot.ts';
 import { machineVolumes } from './boot-limits.ts';
+import { type Evaluated, evaluatedSchema } from './revision.ts';
 import { diskSettingFields, hardwareRevisionSchema } from './vm-io.ts';
 
 /** Hypervisors that microvm.nix supports on Linux. */
@@ -134,7 +136,17 @@ export const flakeSourceSchema = z.strictObject({
   attribute: attributeSchema,
   /** Addresses to reserve for it. Its own configuration must use them. */
   networks: z.array(networkChoiceSchema).max(8).optional(),
+  /**
+   * Set if a host's configuration has built and evaluated the guest. `ref` is then the store path of its runner, and no
+   * host needs a flake.
+   */
+  prebuilt: since(9, 'refuse', evaluatedSchema.optional()),
 });
+
+/** Whether a host's configuration has built the guest. */
+export function isPrebuilt(source: { readonly kind: string; readonly prebuilt?: Evaluated | undefined }): boolean {
+  return source.prebuilt !== undefined;
+}
 
 const shareSchema = z.strictObject({
   name: deviceNameSchema,

@@ -45,6 +45,8 @@ export const WARNING_CODES = {
   FollowWaits: 'warning',
   FollowBehind: 'warning',
   FollowNotes: 'warning',
+  DeployFailed: 'error',
+  DeployBehind: 'warning',
   ChannelFailing: 'warning',
   VmPending: 'warning',
   SetIncomplete: 'warning',

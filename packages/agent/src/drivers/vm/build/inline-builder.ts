@@ -6,6 +6,7 @@
 import { readPlaces } from '@n3x/core/guest/data-places';
 import { fillTemplate, type Template } from '@n3x/core/guest/fill-template';
 import { type FlakeInput, inlineOf, type WrittenFlake, writeFlake } from '@n3x/core/guest/flake-writer';
+import { addressFacts } from '@n3x/core/guest/guest-facts';
 import { bootableMemoryMib } from '@n3x/core/guest/hardware';
 import { isolatedGuest } from '@n3x/core/guest/isolation';
 import { TEMPLATE_OUTPUT, writeTemplate } from '@n3x/core/guest/template';
@@ -17,7 +18,6 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { Slots } from '../../../base/slots.ts';
 import { BUILD_LOG, BuildLog } from '../../../nix/build-log.ts';
 import { storedSource } from '../../../nix/flake-lock.ts';
-import { addressFacts } from '../../../nix/found-guest.ts';
 import { type ExactSources, exactSources, type SourcesContext } from '../../../nix/guest-sources.ts';
 import type { BuildTarget, Nix } from '../../../nix/nix-build.ts';
 import { Refreshes } from '../../../nix/refreshes.ts';

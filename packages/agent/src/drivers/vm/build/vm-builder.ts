@@ -7,9 +7,10 @@
  * it.
  */
 
-import { isolatedGuest } from '@n3x/core/guest/isolation';
+import { isolatedGuest, NO_TEST_OF_PREBUILT } from '@n3x/core/guest/isolation';
 import { isLocalFlake } from '@n3x/core/model/names';
 import type { Built, Pin } from '@n3x/core/model/vm/built';
+import { parseAttribute } from '@n3x/core/model/vm/flake-attribute';
 import type { Evaluated } from '@n3x/core/model/vm/revision';
 import { pinFor } from '@n3x/core/model/vm/vm-pins';
 import type { DriverVm } from '@n3x/core/ports/driver';
@@ -57,6 +58,9 @@ export class VmBuilder {
 
   /** The runner of a VM. Rejects with a `DriverFailure` or a system error. */
   async make(vm: DriverVm, signal: AbortSignal): Promise<MadeRunner> {
+    const { source } = vm.spec;
+    if (source.kind === 'flake' && source.prebuilt !== undefined)
+      return await this.#takePrebuilt(vm, source, source.prebuilt, signal);
     // `made` is the build from the VM's previous host. `claimed` replaces it if only an agent vouches for that build.
     const { made } = vm;
     const isHere = made !== undefined && (await this.obtain(vm.name, made.runner, signal));
@@ -76,6 +80,24 @@ export class VmBuilder {
       this.#context.journal.log('warn', 'microvm.builtDifferently', fields);
     }
     return rebuilt;
+  }
+
+  /** Gets the runner that a host's configuration has built. There are no sources to build it from. */
+  async #takePrebuilt(
+    vm: DriverVm,
+    { ref: runner, attribute }: { readonly ref: string; readonly attribute: string },
+    evaluated: Evaluated,
+    signal: AbortSignal,
+  ): Promise<MadeRunner> {
+    const host = parseAttribute(attribute).configuration;
+    if (vm.isolated === true) throw new DriverFailure('Unsupported', NO_TEST_OF_PREBUILT, false);
+    if (!(await this.obtain(vm.name, runner, signal))) {
+      const message = `no reachable host has its runner ${runner}: bring ${host} back and run \`n3xctl host deploy\` there, or move its block to another host's configuration`;
+      // An update that waited would keep the VM from starting. One that fails returns it to its last build.
+      throw new DriverFailure('SourceUnreachable', message, vm.fetches !== 'update');
+    }
+    await this.#writeFlakeFile(vm);
+    return { built: { runner, pins: [] }, resources: { ...evaluated, guest: { ...evaluated.guest, attribute } } };
   }
 
   /** Whether a runner is in the store, or could be brought there without an evaluation. */

@@ -34,7 +34,7 @@ import { NotifyingRunners } from './notifying-runners.ts';
 import { type Exit, recordRunEnd } from './run-end.ts';
 import { killReason, requestShutdown, stopIgnored } from './shutdown-request.ts';
 import { freezableRun, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
-import { changeUnit, restoreUnit } from './unit-drop-in.ts';
+import { changeUnit, restoreUnit, setWanted } from './unit-drop-in.ts';
 import { exitOf, hasStopped, parseUnit, UNIT_PROPERTIES, type UnitState } from './unit-state.ts';
 
 const CALL_TIMEOUT_MS = 30_000;
@@ -340,7 +340,7 @@ export class SystemdSupervisor implements Supervisor {
   /** Installs n3x's drop-in, which keeps systemd from restarting the VM. Ends the run and throws if that fails. */
   async #forbidRestarts(name: string, rules: UnitRules): Promise<void> {
     const why = await this.#ensureDropIn(name, rules, true);
-    if (why === undefined) return;
+    if (why === undefined) return await setWanted(this.#runtimeUnits, unitOf(name), true);
     await this.#finishRun(name, undefined);
     throw new DriverFailure('StartFailed', `cannot stop systemd from restarting ${unitOf(name)}: ${why}`, true);
   }
@@ -482,6 +482,7 @@ export class SystemdSupervisor implements Supervisor {
 
   /** Stops the helper units after a run, and records its end. */
   async #finishRun(name: string, exit: Exit | undefined): Promise<void> {
+    await setWanted(this.#runtimeUnits, unitOf(name), false);
     // These units clean up after themselves, with scripts in `booted`. They stay active when the VM ends on its own.
     await this.#systemctl(['stop', ...HELPERS.map((helper) => `${helper}@${name}.service`)]);
     // The last one removes `booted` itself, and fails if that no longer exists.

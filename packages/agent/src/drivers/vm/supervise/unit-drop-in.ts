@@ -7,11 +7,13 @@
 
 import { join } from 'node:path';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
-import { mkdir, rm, rmdir } from '../../../base/disk.ts';
+import { mkdir, rm, rmdir, writeFile } from '../../../base/disk.ts';
 import { isMissing, readIfThere, unlessMissing } from '../../../base/files.ts';
 import { inlineScript } from '../../../base/inline-script.ts';
 
 const FILE = '50-n3x.conf';
+/** Exists while n3xd wants the unit to run. `nix/deploy-units.nix` checks for it, and systemd reads only files that end in `.conf`. */
+const WANTED_FILE = 'n3x-wants-it';
 const NO_RESTART_TEXT = '# Written by n3xd, which decides whether to restart this VM.\n[Service]\nRestart=no\n';
 
 /** The command for `ExecStop=`, without the runner's own program. */
@@ -103,8 +105,17 @@ async function writeDropIn(units: string, unit: string, text: string): Promise<b
   return true;
 }
 
+/** Records whether n3xd wants the unit to run. */
+export async function setWanted(units: string, unit: string, isWanted: boolean): Promise<void> {
+  const directory = dropInDirectory(units, unit);
+  if (!isWanted) return await rm(join(directory, WANTED_FILE), { force: true });
+  await mkdir(directory, { recursive: true });
+  await writeFile(join(directory, WANTED_FILE), '');
+}
+
 /** Removes the drop-ins. Returns whether there was one. */
 export async function restoreUnit(units: string, unit: string): Promise<boolean> {
+  await setWanted(units, unit, false);
   const wasThere = await removeDropIn(units, setBootedUnitOf(unit));
   return (await removeDropIn(units, unit)) || wasThere;
 }

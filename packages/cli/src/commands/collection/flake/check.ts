@@ -17,7 +17,7 @@ import { forwardProblem, maxLossProblem, unknownVolumeText } from '@n3x/core/mod
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { hasOwnCode } from '@n3x/core/model/volume/vm-data';
 import type { Terminal } from '../../../terminal/terminal.ts';
-import { type Collection, guestSpec, readCollections } from './collections.ts';
+import { type ClusterContents, type Collection, guestSpec, readCollections } from './collections.ts';
 import { withOptionNames } from './option-types.ts';
 import { flakeGroups, type Group } from './options.ts';
 import { invalidFlake } from './programs.ts';
@@ -74,9 +74,13 @@ function refuseCycles(groups: readonly Group[], collections: readonly Collection
 }
 
 /** The collections of an evaluated output `n3x`. Rejects with `FlakeError` if no cluster would take them. */
-export async function checkedCollections(groups: readonly Group[], content: unknown): Promise<Collection[]> {
+export async function checkedCollections(
+  groups: readonly Group[],
+  content: unknown,
+  known: ClusterContents = { existing: [], imageBytes: {} },
+): Promise<Collection[]> {
   const source = { here: REFERENCES, there: REFERENCES };
-  const present = { existing: [], imageBytes: {}, problemOf };
+  const present = { ...known, problemOf };
   const { collections = [] } = await readCollections({ evaluate: async () => content }, groups, source, present);
   refuseCycles(groups, collections);
   return collections;

@@ -159,7 +159,7 @@ function fillDefaults(
  * Validates a value against a schema. Throws `FlakeError` with `place` and the first problem, preferring an unknown
  * field.
  */
-function validated<Schema extends z.ZodType>(schema: Schema, value: unknown, place: string): z.output<Schema> {
+export function validated<Schema extends z.ZodType>(schema: Schema, value: unknown, place: string): z.output<Schema> {
   const parsed = schema.safeParse(value);
   if (parsed.success) return parsed.data;
   const issues = describeIssues(parsed.error, schema, value);

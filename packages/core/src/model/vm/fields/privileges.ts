@@ -25,6 +25,11 @@ export function checkOwnFlake(ref: string, approvals: Approvals, { source }: VmS
   return checkFlake(ref, source.kind === 'flake' ? source.attribute : undefined, approvals);
 }
 
+/** Nobody can check what a spec says of a runner, such as its size and its places. */
+export function checkPrebuilt(prebuilt: object | undefined): string[] {
+  return prebuilt === undefined ? [] : ['It names a runner, whose scripts run as root on the host'];
+}
+
 /** Checks that the project has approved a flake that replaces the host's nixpkgs or microvm.nix. */
 export function checkInput(ref: string | undefined, approvals: Approvals): Iterable<string> {
   return ref === undefined ? [] : checkFlake(ref, undefined, approvals);

@@ -21,6 +21,7 @@ import {
   checkModules,
   checkNetworks,
   checkOwnFlake,
+  checkPrebuilt,
   checkPriority,
   checkProbe,
 } from './privileges.ts';
@@ -78,6 +79,7 @@ const FLAKE_ROWS: Rows<Extract<VmSpec['source'], { kind: 'flake' }>> = {
   kind: BUILT,
   ref: { ...OF_SYSTEM, privileged: checkOwnFlake },
   attribute: OF_SYSTEM,
+  prebuilt: { ...OF_SYSTEM, privileged: checkPrebuilt },
   networks: { ...BUILT, keepsAccess: lostNetwork, test: () => undefined, privileged: checkNetworks },
 };
 
