@@ -2,10 +2,13 @@
 { config, lib, ... }:
 let
   inherit (lib) mkForce;
-  names = lib.unique config.services.n3x.adoptedVms;
+  inherit (config.services.n3x) adoptedVms deployedVms;
+  names = lib.unique (adoptedVms ++ deployedVms);
 
   # A switch stops an instance that loses its last drop-in. So each keeps one, even after its block has left `microvm.vms`.
-  keepsRunning = {
+  keepsRunning = name: {
+    # A guest whose block is removed leaves `deployedVms` with it. n3xd stops that guest.
+    unitConfig = lib.optionalAttrs (lib.elem name deployedVms) { X-StopOnRemoval = false; };
     overrideStrategy = "asDropin";
     path = mkForce [ ];
     serviceConfig.X-RestartIfChanged = mkForce [
@@ -20,7 +23,7 @@ let
       wantedBy = mkForce [ ];
     };
     "microvm@${name}" = lib.mkMerge [
-      keepsRunning
+      (keepsRunning name)
       {
         wantedBy = mkForce [ ];
         requiredBy = mkForce [ ];
@@ -31,9 +34,9 @@ let
         serviceConfig = lib.optionalAttrs (config.microvm.vms ? ${name}) { Type = mkForce "simple"; };
       }
     ];
-    "microvm-tap-interfaces@${name}" = keepsRunning;
-    "microvm-pci-devices@${name}" = keepsRunning;
-    "microvm-virtiofsd@${name}" = keepsRunning;
+    "microvm-tap-interfaces@${name}" = keepsRunning name;
+    "microvm-pci-devices@${name}" = keepsRunning name;
+    "microvm-virtiofsd@${name}" = keepsRunning name;
   };
 
   # The host's units that would start the guest, even after it has moved to another host.
@@ -64,6 +67,7 @@ in
     description = ''
       Guests of `microvm.vms` or `microvm.autostart` that this host leaves to n3x, for `n3xctl vm adopt`. The host no longer
       installs, starts or restarts them. A running guest keeps running. Keep a name here after its VM has moved away.
+      `manageMicrovms` leaves these guests out.
     '';
   };
 
@@ -71,7 +75,7 @@ in
   config = lib.mkIf (names != [ ] && config.microvm.host.enable or false) {
     assertions = map (name: {
       assertion = startersOf name == [ ];
-      message = "${lib.concatStringsSep ", " (startersOf name)} would start microvm@${name}.service, which is in services.n3x.adoptedVms. Remove that dependency. `n3xctl vm update VM --after ${name}` orders the VMs of n3x.";
+      message = "${lib.concatStringsSep ", " (startersOf name)} would start microvm@${name}.service, which only n3x may start. Remove that dependency. `n3xctl vm update VM --after ${name}`, or `after` in a collection, orders the VMs of n3x.";
     }) names;
     systemd.tmpfiles.rules = lib.concatMap rootsOf names;
     systemd.services = lib.mkMerge (map servicesOf names);

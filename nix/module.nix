@@ -145,6 +145,7 @@ in
     ./adopted-vms.nix
     ./block-pools.nix
     ./collisions.nix
+    ./deploy.nix
     ./hooks.nix
     ./host-network.nix
     ./k3s.nix

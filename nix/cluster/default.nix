@@ -19,8 +19,7 @@
       null,
 }:
 let
-  groups = import ./options.nix;
-  inherit (import ./types.nix lib) eachOf;
+  inherit (import ./groups.nix lib) groupOptions isReference plainGroups;
   microvmVms = import ./microvm-vms.nix { inherit inputs lib pkgs; };
   arguments = { inherit inputs; } // specialArgs;
   packagesModule._module.args.pkgs = lib.mkOptionDefault pkgs;
@@ -28,19 +27,12 @@ let
   collectionModule =
     { options, ... }:
     {
-      options = lib.mapAttrs (
-        group: table:
-        lib.mkOption {
-          type = eachOf table;
-          default = { };
-          description = "The ${group} of the collection, by name.";
-        }
-      ) groups // {
+      options = groupOptions // {
         microvm.vms = microvmVms.option;
         _definitions = lib.mkOption {
           type = lib.types.raw;
           internal = true;
-          default = lib.mapAttrs (group: _: options.${group}.definitionsWithLocations) groups;
+          default = lib.mapAttrs (group: _: options.${group}.definitionsWithLocations) groupOptions;
         };
       };
     };
@@ -62,28 +54,6 @@ let
   };
   declared = evaluated.config.n3x.collections;
 
-  isReference = module: lib.isString module && lib.hasInfix "#" module;
-
-  mapValues = change: lib.mapAttrs (_: change);
-
-  # The options that are set, as plain data.
-  plain =
-    table: values:
-    lib.mapAttrs (
-      name: value:
-      let
-        inherit (table.${name}) type;
-      in
-      if type ? each then
-        mapValues (plain type.each) value
-      else if type ? entries then
-        (if lib.isList value then map else mapValues) (one: if lib.isAttrs one then plain type.entries one else one) value
-      else if type == "modules" then
-        lib.filter isReference value
-      else
-        value
-    ) (lib.filterAttrs (_: value: value != null) values);
-
   # The path of an attribute cannot have a dot, so the guest of shop.db is shop_db.
   keyOf = lib.replaceStrings [ "." ] [ "_" ];
 
@@ -102,7 +72,7 @@ let
   plainCollection =
     collection:
     let
-      objects = lib.mapAttrs (group: table: lib.mapAttrs (_: plain table) collection.${group}) groups;
+      objects = plainGroups collection;
     in
     objects // { vms = objects.vms // lib.mapAttrs (vmOfBlock objects.vms) (blocksOf collection); };
 

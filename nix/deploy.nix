@@ -1,0 +1,171 @@
+# Part of the NixOS module: each activation hands the host's guests and its collection to n3xd. See
+# docs/internals/decisions/deploys.md.
+{
+  config,
+  lib,
+  pkgs,
+  ...
+}:
+let
+  cfg = config.services.n3x;
+  inherit (import ./cluster/groups.nix lib) groupOptions isReference plainGroups;
+
+  hasHostModule = config.microvm.host.enable or false;
+  blocks = lib.optionalAttrs (cfg.enable && cfg.manageMicrovms && hasHostModule) (
+    removeAttrs config.microvm.vms cfg.adoptedVms
+  );
+  isVmName = name: builtins.match "[a-z]([a-z0-9-]{0,61}[a-z0-9])?" name != null;
+  names = lib.partition isVmName (lib.attrNames blocks);
+
+  guestOf =
+    name:
+    let
+      block = blocks.${name};
+      guest =
+        if block.flake != null then
+          block.flake.nixosConfigurations.${name}.config
+        else if block.evaluatedConfig != null then
+          block.evaluatedConfig.config
+        else
+          block.config.config;
+    in
+    {
+      inherit (block) autostart restartIfChanged updateFlake;
+      runner = guest.microvm.declaredRunner;
+      facts = import ./guest-facts.nix guest;
+      switches = guest ? systemd.services.n3x-agent && guest.system.switch.enable or false;
+    };
+
+  collection = plainGroups cfg.collection;
+  written = pkgs.writeText "n3x-deploy.json" (
+    builtins.toJSON {
+      version = 1;
+      inherit (pkgs.stdenv.hostPlatform) system;
+      inherit collection;
+      guests = lib.genAttrs names.right guestOf;
+    }
+  );
+  # Wrong options fail when the system is built, not when it is activated.
+  checked = pkgs.runCommand "n3x-deploy.json" { preferLocalBuild = true; } ''
+    ${lib.getExe' cfg.package "n3xctl"} __check-host <${written}
+    cp ${written} $out
+  '';
+  file = if pkgs.stdenv.buildPlatform.canExecute pkgs.stdenv.hostPlatform then checked else written;
+
+  deploys = cfg.enable && (cfg.manageMicrovms || lib.any (objects: objects != { }) (lib.attrValues collection));
+
+  # Why a VM or set of the collection cannot be declared here, or null.
+  problemOf =
+    group: name: guest:
+    let
+      modules = if guest.modules == null then [ ] else guest.modules;
+      references = lib.optional (guest.flake != null) guest.flake ++ lib.filter isReference modules;
+      isBlock = group == "vms" && lib.elem name names.right;
+    in
+    if isBlock then
+      if guest.flake == null then null else "has a `flake`, and microvm.vms.${name} defines the guest too: remove one"
+    else if !lib.all isReference modules then
+      "has a module that only a flake can give to other hosts: write the guest as microvm.vms.${name}"
+    else if lib.any (one: builtins.match "(path:|git[+]file:)?[.]?/?(#.*)?" one != null) references then
+      "refers to its own flake, which a host's configuration cannot: name the flake's URL, or write the guest as microvm.vms.${name}"
+    else if references == [ ] && guest.image == null && guest.iso == null then
+      "names no guest: this host hands over no microvm.vms.${name}. Correct the name, turn services.n3x.manageMicrovms on, or give it a `flake` or an `image`"
+    else
+      null;
+  assertionsOf =
+    group:
+    lib.mapAttrsToList (
+      name: guest:
+      let
+        problem = problemOf group name guest;
+      in
+      {
+        assertion = problem == null;
+        message = "services.n3x.collection.${group}.${name} ${toString problem}.";
+      }
+    ) cfg.collection.${group};
+
+  units = import ./deploy-units.nix {
+    inherit file;
+    inherit (pkgs) coreutils;
+    n3x = cfg.package;
+    systemd = config.systemd.package;
+    shell = pkgs.runtimeShell;
+    socket = cfg.settings.api.socket or null;
+    stateDir = cfg.settings.microvm.state_dir;
+  };
+in
+{
+  options.services.n3x = {
+    manageMicrovms = lib.mkEnableOption null // {
+      description = ''
+        Whether n3x runs the guests of `microvm.vms`. They keep their configuration and their data, and each deploy of this
+        host updates them, wherever they run. A host without `joinTokenFile` forms its own cluster. See
+        `docs/guides/from-microvm-nix.md` of n3x.
+      '';
+    };
+
+    collection = lib.mkOption {
+      type = lib.types.submodule { options = groupOptions; };
+      default = { };
+      example = lib.literalExpression ''
+        {
+          backupTargets.nas.repository = "/mnt/nas/n3x";
+          vms.wiki.failover = "restart";
+        }
+      '';
+      description = ''
+        Objects of the cluster that each deploy of this host applies, with the options of a flake's collection.
+        `vms.NAME` has n3x's settings for `microvm.vms.NAME`.
+      '';
+    };
+
+    deployedVms = lib.mkOption {
+      type = lib.types.listOf lib.types.str;
+      default = names.right;
+      defaultText = lib.literalMD "the guests that `manageMicrovms` hands over";
+      internal = true;
+      readOnly = true;
+    };
+  };
+
+  config = lib.mkMerge [
+    (lib.mkIf deploys {
+      assertions = [
+        {
+          assertion = cfg.manageMicrovms -> hasHostModule;
+          message = "services.n3x.manageMicrovms needs microvm.nix: import its module microvm.nixosModules.host.";
+        }
+        {
+          assertion = cfg.manageMicrovms && hasHostModule -> cfg.settings.microvm.state_dir == config.microvm.stateDir;
+          message = "services.n3x.manageMicrovms needs the guests' directories: leave services.n3x.settings.microvm.state_dir out.";
+        }
+        {
+          assertion = cfg.settings.role or "auto" != "agent";
+          message = "An agent host may not declare objects of the cluster: leave services.n3x.settings.role out, or move manageMicrovms and collection to another host.";
+        }
+      ]
+      ++ assertionsOf "vms"
+      ++ assertionsOf "sets";
+      warnings = map (
+        name:
+        "microvm.vms.${name} stays with microvm.nix, because n3x's names have only a-z, 0-9 and -, and start with a letter. Rename the block and its directory, with the guest stopped."
+      ) names.wrong;
+
+      environment.etc."n3x/deploy.json".source = file;
+      systemd.services.n3x-deploy = units.deploy;
+    })
+
+    (lib.mkIf (cfg.enable && cfg.manageMicrovms && cfg.joinTokenFile == null) {
+      services.n3x.settings.cluster.init = lib.mkDefault true;
+    })
+
+    # Also while n3x is disabled here, because it may still have guests of this host.
+    (lib.mkIf hasHostModule {
+      systemd.services = lib.mkMerge [
+        { "microvm-set-booted@".unitConfig = units.startGuard; }
+        (lib.mapAttrs' (name: _: lib.nameValuePair "install-microvm-${name}" (units.installGuard name)) config.microvm.vms)
+      ];
+    })
+  ];
+}
