@@ -9,6 +9,7 @@ import { CLIENT_MUTATIONS } from './clients.ts';
 import { CLONE_MUTATIONS } from './clones.ts';
 import { COLLECTION_MUTATIONS } from './collections.ts';
 import { CONFIGURATION_MUTATIONS } from './configurations.ts';
+import { DEPLOY_MUTATIONS } from './deploys.ts';
 import { DEVICE_MUTATIONS } from './devices.ts';
 import { DIVERGENCE_MUTATIONS } from './divergence.ts';
 import { DURABILITY_MUTATIONS } from './durability.ts';
@@ -130,6 +131,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...SWITCH_MUTATIONS,
   ...PENDING_MUTATIONS,
   ...FOLLOW_MUTATIONS,
+  ...DEPLOY_MUTATIONS,
   ...OWN_DATA_MUTATIONS,
   ...TWIN_MUTATIONS,
 ];

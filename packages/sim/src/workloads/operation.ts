@@ -182,6 +182,8 @@ export interface Workload {
   readonly startOrder?: true;
   /** Adds guests that ignore their power button. */
   readonly ignoredStops?: true;
+  /** Admins deploy hosts whose configurations hand guests over. */
+  readonly deploys?: true;
   /** The cluster follows a branch, to which users push. */
   readonly follows?: true;
   /** The cluster follows a branch with weekly commits, and nobody types a command. */

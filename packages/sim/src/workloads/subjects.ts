@@ -7,6 +7,7 @@ import type { World } from '../world/world.ts';
 import { BackupFeature } from './backups.ts';
 import { burstFeature } from './bursts.ts';
 import { congestionFeature } from './congestion.ts';
+import { DeployFeature } from './deploys.ts';
 import { deviceFeature } from './devices.ts';
 import { DivergenceFeature } from './divergence.ts';
 import { FollowFeature } from './follows.ts';
@@ -47,6 +48,17 @@ function* linkFeatures(
   if (workload.congestion) yield congestionFeature(world, random.fork('congestion'), hasNoFaults);
 }
 
+/** Yields the features of guests that come from microvm.nix. */
+function* microvmFeatures(
+  workload: RunOptions['workload'],
+  world: () => World,
+  state: () => ClusterState | undefined,
+  random: Random,
+): Generator<WorkloadFeature> {
+  if (workload.ownData) yield new OwnDataFeature(world, state, random.fork('own data'));
+  if (workload.deploys) yield new DeployFeature(world, state, random.fork('deploys'));
+}
+
 /**
  * Returns all features that the workload enables. Without `trustsLeases`, the clocks may drift so much
  * that a VM still runs after its failover.
@@ -65,7 +77,7 @@ export function featuresOf(
   if (workload.backups) features.push(new BackupFeature(world, state, random.fork('backups')));
   if (workload.notifications) features.push(new NotificationFeature(world, random.fork('notify')));
   if (workload.devices) features.push(deviceFeature(world, random.fork('devices')));
-  if (workload.ownData) features.push(new OwnDataFeature(world, state, random.fork('own data')));
+  features.push(...microvmFeatures(workload, world, state, random));
   if (workload.twins) features.push(new TwinsFeature(world, random.fork('twins'), trustsLeases));
   if (workload.poolMoves) features.push(poolMoveFeature(world, state, random.fork('pool moves')));
   if (workload.live) features.push(new LiveMigrationFeature(world, random.fork('live'), workload.mirrors));

@@ -190,4 +190,14 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     cordons: true,
     next: (source) => vmWrite(source, 'running'),
   },
+  deploys: {
+    name: 'deploys',
+    summary: 'hosts hand over the guests of their configurations, in any order, and boot old generations',
+    clients: 1,
+    pauseMs: 3_000,
+    membership: false,
+    deploys: true,
+    data: 'replicas',
+    next: vmRead,
+  },
 };

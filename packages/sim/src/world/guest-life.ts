@@ -1,6 +1,7 @@
 /** Simulates the result of building a VM, and the random failures of its guest afterwards. */
 
 import type { Random } from '@n3x/core/base/random';
+import { isPrebuilt } from '@n3x/core/model/vm/vm';
 import type { DriverOutcome, DriverVm, LastExit } from '@n3x/core/ports/driver';
 import { type DriverProfile, flawOf } from './driver-parts.ts';
 import type { MicroVm } from './micro-vm.ts';
@@ -27,7 +28,8 @@ export function builtFor(vm: DriverVm): Partial<MicroVm> | undefined {
   // A restored build keeps its runner. So does the target of a live migration (`isExact`), which must run what the
   // previous host has built.
   const existingBuild = restore ?? (vm.isExact === true ? (vm.made ?? vm.claimed) : undefined);
-  const runner = existingBuild?.runner ?? `/nix/store/${uid}-${content}`;
+  const prebuilt = spec.source.kind === 'flake' && isPrebuilt(spec.source) ? spec.source.ref : undefined;
+  const runner = existingBuild?.runner ?? prebuilt ?? `/nix/store/${uid}-${content}`;
   return {
     epoch,
     runner,
