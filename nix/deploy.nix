@@ -37,20 +37,20 @@ let
     };
 
   collection = plainGroups cfg.collection;
-  written = pkgs.writeText "n3x-deploy.json" (
-    builtins.toJSON {
-      version = 1;
-      inherit (pkgs.stdenv.hostPlatform) system;
-      inherit collection;
-      guests = lib.genAttrs names.right guestOf;
-    }
-  );
-  # Wrong options fail when the system is built, not when it is activated.
-  checked = pkgs.runCommand "n3x-deploy.json" { preferLocalBuild = true; } ''
-    ${lib.getExe' cfg.package "n3xctl"} __check-host <${written}
-    cp ${written} $out
-  '';
-  file = if pkgs.stdenv.buildPlatform.canExecute pkgs.stdenv.hostPlatform then checked else written;
+  text = builtins.toJSON {
+    version = 1;
+    inherit (pkgs.stdenv.hostPlatform) system;
+    inherit collection;
+    guests = lib.genAttrs names.right guestOf;
+  };
+  file = pkgs.writeTextFile {
+    name = "n3x-deploy.json";
+    inherit text;
+    # Wrong options fail when the system is built, not when it is activated.
+    checkPhase = lib.optionalString (pkgs.stdenv.buildPlatform.canExecute pkgs.stdenv.hostPlatform) ''
+      ${lib.getExe' cfg.package "n3xctl"} __check-host <$target
+    '';
+  };
 
   deploys = cfg.enable && (cfg.manageMicrovms || lib.any (objects: objects != { }) (lib.attrValues collection));
 

@@ -15,7 +15,7 @@ import type { Files } from './nix.ts';
 import { optionValues } from './option-values.ts';
 
 /** Without the generated options.nix, so that another help text needs no evaluation. */
-export const SOURCES = ['check', 'default', 'microvm-vms', 'other-names', 'types'].map(
+export const SOURCES = ['check', 'default', 'groups', 'microvm-vms', 'other-names', 'types'].map(
   (name) => `nix/cluster/${name}.nix`,
 );
 const OWN_SOURCES = [...SOURCES, 'tests/evaluation/collections.ts'];

@@ -9,7 +9,9 @@ const CHECK = /^nix\/checks\/[^/]+\.nix$/;
 
 /** The files that the package and the NixOS module are made from. */
 export const MODULE_SOURCES = allFiles().filter((path) =>
-  /^flake\.nix$|^nix\/(?!checks\/|cluster\/|hardware\/|layouts\/|provision\/|dev-shell\.nix)/.test(path),
+  /^flake\.nix$|^nix\/(?!checks\/|cluster\/(?!groups|types)|hardware\/|layouts\/|provision\/|dev-shell\.nix)/.test(
+    path,
+  ),
 );
 
 function packageItem(system: string): Item {

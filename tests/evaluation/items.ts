@@ -2,6 +2,7 @@
 
 import { collectionItems } from './collections.ts';
 import { collisionItems } from './collisions.ts';
+import { deployItems } from './deploys.ts';
 import { exampleItems } from './examples.ts';
 import { flakeItems } from './flake.ts';
 import { guestBootItems } from './guest-boot.ts';
@@ -28,6 +29,7 @@ const PROVIDERS: readonly (() => readonly Item[])[] = [
   webItems,
   collectionItems,
   microvmVmsItems,
+  deployItems,
 ];
 
 export function allItems(): Item[] {

@@ -18,7 +18,7 @@ Evaluates n3x's Nix code with a whole nixpkgs. Builds nothing, and needs no netw
   ITEM               only the items with this text in their names
   --nixpkgs FOLDER   a checkout of nixpkgs (default: $NIXPKGS)
   --microvm FOLDER   a checkout of microvm.nix (default: $MICROVM_NIX)
-  --others FOLDER    has the checkouts disko, nixos-hardware, jetpack-nixos, sops-nix and agenix
+  --others FOLDER    has the checkouts disko, nixos-hardware, jetpack-nixos, sops-nix, agenix and colmena
   --nix FOLDER       the folder with nix-instantiate, of Nix 2.18 or later (default: from PATH)
   --changed          only the items whose sources have changed since they passed
   --jobs N           evaluations at a time; each needs up to 2 GB of memory (default: 1)
@@ -106,7 +106,7 @@ const { NIXPKGS, MICROVM_NIX } = process.env;
 const nixpkgs = checkout('--nixpkgs', values.nixpkgs ?? NIXPKGS, 'nixpkgs', 'pkgs/top-level/all-packages.nix');
 const microvm = checkout('--microvm', values.microvm ?? MICROVM_NIX, 'microvm.nix', 'nixos-modules/microvm');
 const others = Object.fromEntries(
-  ['disko', 'nixos-hardware', 'jetpack-nixos', 'sops-nix', 'agenix'].flatMap((name) =>
+  ['disko', 'nixos-hardware', 'jetpack-nixos', 'sops-nix', 'agenix', 'colmena'].flatMap((name) =>
     values.others === undefined ? [] : [[name, checkout('--others', join(values.others, name), name, 'flake.nix')]],
   ),
 );

@@ -20,7 +20,8 @@ interface ServiceOption {
   readonly script: string;
 }
 
-function lines(settings: Settings): string {
+/** The lines of a unit file for these settings. */
+export function lines(settings: Settings): string {
   return Object.entries(settings)
     .flatMap(([key, value]) =>
       [value].flat().map((one) => `${key}=${one === true ? 'yes' : one === false ? 'no' : one}\n`),

@@ -48,16 +48,19 @@ function filesOf(folder: string, target: string): Files {
   return Object.fromEntries(entries);
 }
 
+/** Gives a host the flake, and the devices with which n3x opens images. */
+export async function giveFlake(host: Host): Promise<void> {
+  await host.write(filesOf(join(CHECKOUT, 'examples/tiny-guest'), `${FLAKE}/tiny`));
+  await host.write(filesOf(join(import.meta.dirname, 'flake'), FLAKE));
+  await host.write({ 'etc/tmpfiles.d/loop.conf': LOOP_DEVICES });
+  await sh(host, `mv ${FLAKE}/guest-init.sh ${FLAKE}/tiny; systemd-tmpfiles --create loop.conf`);
+}
+
 /** Starts a cluster, by default of three hosts. Each has the flake. */
 export async function startLab(options: LabOptions = {}): Promise<Lab> {
   const lab = await Lab.start(options);
   try {
-    for (const host of lab.hosts) {
-      await host.write(filesOf(join(CHECKOUT, 'examples/tiny-guest'), `${FLAKE}/tiny`));
-      await host.write(filesOf(join(import.meta.dirname, 'flake'), FLAKE));
-      await host.write({ 'etc/tmpfiles.d/loop.conf': LOOP_DEVICES });
-      await sh(host, `mv ${FLAKE}/guest-init.sh ${FLAKE}/tiny; systemd-tmpfiles --create loop.conf`);
-    }
+    for (const host of lab.hosts) await giveFlake(host);
     await lab.form();
     return lab;
   } catch (error) {
@@ -91,16 +94,16 @@ export async function updateMicrovm(lab: Lab, host: Host, version: number): Prom
 }
 
 /** The process of the unit on a host; 0 if there is none. */
-export async function pidOn(host: Host): Promise<number> {
-  return Number((await host.unit('microvm@wiki', ['MainPID']))['MainPID']);
+export async function pidOn(host: Host, name = 'wiki'): Promise<number> {
+  return Number((await host.unit(`microvm@${name}`, ['MainPID']))['MainPID']);
 }
 
 /** Waits for the counts of the guest that runs on a host now, with or without n3x. Never returns those of an earlier process. */
-export function bootsOn(host: Host): Promise<Boots> {
-  const script = `property() { systemctl show --value -p $1 microvm@wiki; }
+export function bootsOn(host: Host, name = 'wiki'): Promise<Boots> {
+  const script = `property() { systemctl show --value -p $1 microvm@${name}; }
     case $(readlink /proc/$(property MainPID)/fd/1) in
       socket:*) journalctl --all -o cat _SYSTEMD_INVOCATION_ID=$(property InvocationID) ;;
-      */console.out) cat ${DIRECTORY}/console.log ;;
+      */console.out) cat ${STATE_DIRECTORY}/${name}/console.log ;;
     esac`;
   return until(`the guest on ${host.name} prints its counts`, STEP_MS, async () => {
     const found = [...(await sh(host, script)).matchAll(/boots: image=(\d+) share=(\d+) version=(\d+)\./g)].at(-1);

@@ -24,6 +24,8 @@ import type { WorkloadFeature } from './parts.ts';
 const GUESTS = ['wiki', 'mail', 'dns', 'git'];
 /** Mean time in ms between two things that an admin does. */
 const PAUSE_MS = 900;
+/** Maximum time in ms after a boot in which nobody deploys a host. */
+const UNTOUCHED_MS = 20_000;
 
 /** A configuration that a host has, and when it last became that host's default. */
 interface Generation {
@@ -58,6 +60,7 @@ export class DeployFeature implements WorkloadFeature {
   readonly #generations = new Map<string, Generation[]>();
   /** The hosts that have had the last state of the repository. */
   readonly #finished = new Set<string>();
+  readonly #untouchedUntilMs = new Map<string, number>();
   #trace: Trace | undefined;
   #isFinished = false;
   #serial = 0;
@@ -145,7 +148,7 @@ export class DeployFeature implements WorkloadFeature {
     const up = hosts.filter(({ isUp }) => isUp);
     for (const host of up) if (this.#ports.lastOf(host.name) === undefined) this.#boot(host);
     const host = this.#pick(up);
-    if (host === undefined) return;
+    if (host === undefined || timeline.nowMs < (this.#untouchedUntilMs.get(host.name) ?? 0)) return;
     if (this.#isFinished) this.#deployLast(host);
     else if (this.#random.below(6) === 0) this.#rollBack(host);
     else {
@@ -200,6 +203,7 @@ export class DeployFeature implements WorkloadFeature {
     const booted = this.#isFinished || this.#random.below(2) === 0 ? generations.at(-1) : this.#pick(generations);
     if (booted === undefined) return;
     const { runners, askedAtMs } = booted;
+    this.#untouchedUntilMs.set(host.name, this.#world().timeline.nowMs + this.#random.below(UNTOUCHED_MS));
     this.#trace?.record({ type: 'note', text: `${host.name} has booted ${[...runners.values()].join(' ')}` });
     this.#ports.handOver(
       host.name,
