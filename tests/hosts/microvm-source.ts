@@ -18,6 +18,7 @@ interface ServiceOption {
   readonly unitConfig: Settings;
   readonly serviceConfig: Settings;
   readonly script: string;
+  readonly restartIfChanged: boolean;
 }
 
 /** The lines of a unit file for these settings. */
@@ -39,11 +40,13 @@ function unitFile({
   unitConfig,
   serviceConfig,
   script,
+  restartIfChanged,
 }: ServiceOption): string {
   const commands = script.trim().split('\n').join('; ').replaceAll('$', '$$$$');
   return `[Unit]
 ${lines({ Description: description, Requires: requires, After: after, Before: before, PartOf: partOf, ...unitConfig })}
 [Service]
+X-RestartIfChanged=${restartIfChanged}
 ${lines(script === '' ? {} : { ExecStart: `/bin/sh -ec '${commands}'` })}${lines(serviceConfig)}`;
 }
 

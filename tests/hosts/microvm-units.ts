@@ -16,6 +16,7 @@ PartOf=microvm@%i.service
 Before=microvm@%i.service
 ${after.map((unit) => `After=${unit}\n`).join('')}${condition === undefined ? '' : `ConditionPathExists=${OF_VM}/current/bin/${condition}\n`}
 [Service]
+X-RestartIfChanged=false
 ${service}`;
 }
 
@@ -79,6 +80,7 @@ ConditionPathExists=${OF_VM}/current/bin/microvm-run
 After=network.target systemd-modules-load.service
 ${HELPERS.map((name) => `Requires=microvm-${name}@%i.service\nAfter=microvm-${name}@%i.service\n`).join('')}
 [Service]
+X-RestartIfChanged=false
 Type=simple
 NotifyAccess=all
 User=microvm

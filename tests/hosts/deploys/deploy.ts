@@ -51,7 +51,7 @@ ${guard ? `ExecStartPre=/bin/sh -e /etc/n3x/guard-${name}\n` : ''}ExecStart=/bin
 [Install]
 WantedBy=microvms.target
 `,
-    [`microvm@${name}.service.d/overrides.conf`]: `[Unit]\nX-Restart-Triggers=${runner}\n`,
+    [`microvm@${name}.service.d/overrides.conf`]: `[Unit]\nX-Restart-Triggers=${runner}\n[Service]\nX-RestartIfChanged=true\n`,
     ...Object.fromEntries(HELPERS.map((unit) => [`${unit}@${name}.service.d/overrides.conf`, '[Service]\n'])),
   };
 }

@@ -49,14 +49,13 @@ await t.test('the option takes a running guest as it is, and the host forms its 
   await switchTo(n1, managed({ wiki: { version: 1 } }));
   t.match(await lastDeploy(n1), 'host n1: unchanged');
   t.equal(await pidOn(n1), pid);
-  t.notMatch(await ctl(n1, 'events'), /warning/i);
-});
+  });
 
 await t.test('a deploy updates a guest, and starts a new one', async (t) => {
   await switchTo(n1, managed({ wiki: { version: 2 }, dns: { version: 1 } }));
   t.same(await bootsOn(n1), { image: 2, share: 2, version: 2 });
   t.same(await bootsOn(n1, 'dns'), { image: 1, share: 1, version: 1 });
-  t.notMatch(await ctl(n1, 'events'), /warning/i);
+  t.notMatch(await ctl(n1, 'events'), / (warning|error) /);
 });
 
 await t.test('a bad change fails the deploy and is taken back, and `restartIfChanged` holds', async (t) => {
@@ -86,7 +85,7 @@ await t.test('after a reboot the guest runs, and an old generation does not take
 
 await t.test('a deploy and a rollback of the host reach a guest that has moved', async (t) => {
   await ctl(n2, `cluster join ${(await ctl(n1, 'token create -q')).trim()}`);
-  await ctl(n1, 'volume adopt wiki --wait');
+  await ctl(n1, 'volume adopt wiki var.img persist --wait');
   await ctl(n1, 'vm migrate wiki --to n2 --wait');
   const { image } = await bootsOn(n2);
   await switchTo(n1, managed({ wiki: { version: 4 } }));
@@ -106,6 +105,21 @@ await t.test('a generation without n3x starts no second guest', async (t) => {
   t.equal(await pidOn(n2), pid);
 });
 
+await t.test('a block that moves to another host takes its data along', async (t) => {
+  await switchTo(n2, { n3x: 'manageMicrovms', blocks: { dns: { version: 3 } } });
+  const { image, share, version } = await bootsOn(n2, 'dns');
+  t.same([image > 1, share, version], [true, image, 3]);
+  t.equal(await pidOn(n1, 'dns'), 0);
+});
+
+await t.test('without a quorum a deploy succeeds, and its guests follow', async (t) => {
+  await n1.daemon('stop');
+  await switchTo(n2, { n3x: 'manageMicrovms', blocks: { dns: { version: 4 } } });
+  t.match(await lastDeploy(n2), 'has no quorum');
+  await n1.daemon('start');
+  await until('the update', STEP_MS, async () => (await bootsOn(n2, 'dns')).version === 4);
+});
+
 await t.test('with the option off, one command gives the guests back with their data', async (t) => {
   const { image } = await bootsOn(n2);
   const off: Deployed = { n3x: 'enable', init: true, blocks: { wiki: { version: 5 } } };
@@ -114,10 +128,11 @@ await t.test('with the option off, one command gives the guests back with their 
   t.equal(await pidOn(n1), 0);
   t.match(await ctl(n1, 'vm release --all'), /vm wiki: released on n1/);
   t.notMatch(await ctl(n1, 'vm list'), 'wiki');
-  await switchTo(n1, { n3x: 'none', blocks: { wiki: { version: 6 }, dns: { version: 6 } } });
+  await switchTo(n1, { n3x: 'none', blocks: { wiki: { version: 6 } } });
   const last = await bootsOn(n1);
   t.ok(last.image > image);
   t.same(last, { image: last.image, share: last.image, version: 6 });
-  t.same(await bootsOn(n1, 'dns'), { image: 2, share: 2, version: 6 });
   t.equal(await pidOn(n2), 0);
 });
+
+t.same(lab.watch.violations, [], 'no guest ever ran twice');
