@@ -1,5 +1,7 @@
 import type { FoundVmView } from '@n3x/core/api/adoption-routes';
+import { N3xError } from '@n3x/core/base/errors';
 import t from 'tap';
+import { guarded } from '../access/test-access.ts';
 import { call, serve, TestCluster, tunnelPair } from './test-cluster.ts';
 
 const FOREIGN: FoundVmView = {
@@ -118,4 +120,19 @@ t.test('a release says how a host takes its guest back', async (t) => {
     await call(socket, 'POST', '/v1/hosts/n1/adopt', { vm: 'web', flake: 'github:me/infra', attribute });
     t.match(await call(socket, 'POST', '/v1/vms/web/release'), { json: { notes: [note] } });
   }
+});
+
+t.test('an agent that cannot propose evaluates the flake once', async (t) => {
+  const { one, two, must, user } = await guarded(t);
+  const { host } = two;
+  must({ type: 'hostSet', name: 'n2', role: 'agent' });
+  // Agents are confined once the cluster has a user.
+  user('ops', { role: 'admin' });
+  host.foundVms = [FOREIGN];
+  host.failWith = new N3xError('N3X_FORBIDDEN', 'n2 is an agent', { details: { agent: 'n2' } });
+  const evaluations = t.capture(host.adoption, 'adoptable', host.adoption.adoptable);
+  const takeOvers = t.capture(host.adoption, 'adopt');
+  t.match(await call(one.socket, 'POST', '/v1/hosts/n2/adopt', { vm: 'web' }), { json: { changed: true } });
+  t.equal(evaluations().length, 1);
+  t.match(takeOvers()[0]?.args[1], { flake: FOREIGN.flake }, 'the take-over has its findings');
 });

@@ -20,6 +20,7 @@ import { z } from 'zod';
 import { handOverText } from '../../drivers/microvm/host-units.ts';
 import type { Adoptable } from '../../drivers/vm/adoption.ts';
 import { vmView } from '../../views/views.ts';
+import type { ApiBackend } from '../calls/backend.ts';
 import { type Call, nixContextOf } from '../calls/call.ts';
 import { condition } from '../calls/change.ts';
 import { readInput } from '../calls/problems.ts';
@@ -126,6 +127,11 @@ function proposeAdoption(call: Call<'adoptVm'>, hostId: number, { spec, power }:
   return call.command({ type: 'vmAdopt', name: call.body.vm, uid: randomUUID(), spec, power, hostId });
 }
 
+/** Time in ms for which a confined agent keeps its findings, while a server proposes the adoption. */
+const FINDINGS_MS = 60_000;
+/** The last findings of a confined agent. With them, the server's second request needs no second evaluation. */
+const lastFindings = new WeakMap<ApiBackend, { vm: string; examined: Adoptable; untilMs: number }>();
+
 /** Makes a microVM of this host a VM of the cluster. */
 async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { ok: true; examined?: Adoptable }> {
   const hostId = call.backend.local().hostId ?? NONE;
@@ -133,7 +139,10 @@ async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { 
   // An earlier attempt has already recorded the VM on this host, and was interrupted. Continue from there.
   if (before?.assignment?.hostId === hostId && before.adoptedAt === before.assignment.epoch) {
     if (!serverProposes(call)) return await proposeAdoption(call, hostId, before);
-    return { ok: true, changed: false, index: call.stateNow().index, values: { epoch: before.assignment.epoch } };
+    const last = lastFindings.get(call.backend);
+    const findings = last?.vm === before.name && performance.now() < last.untilMs ? { examined: last.examined } : {};
+    const values = { epoch: before.assignment.epoch };
+    return { ok: true, changed: false, index: call.stateNow().index, values, ...findings };
   }
   const { vm, flake, attribute } = call.body;
   const attributes = attribute === undefined ? [vm, call.params.name] : [attribute];
@@ -144,6 +153,7 @@ async function recordAdoption(call: Call<'adoptVm'>): Promise<CommandResult & { 
   } catch (error) {
     if (!isAgentRefusal(error)) throw error;
     // A confined agent cannot propose. It sends its findings with the error, so that the server can.
+    lastFindings.set(call.backend, { vm, examined, untilMs: performance.now() + FINDINGS_MS });
     throw new N3xError(error.code, error.message, { details: { ...error.details, found: foundSchema.parse(found) } });
   }
 }

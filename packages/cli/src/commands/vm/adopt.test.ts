@@ -1,3 +1,5 @@
+import { ROUTES } from '@n3x/core/api/routes';
+import { N3xError } from '@n3x/core/base/errors';
 import t from 'tap';
 import { ApiDouble } from '../../testing/api-double.ts';
 import { makeHost, makeVm } from '../../testing/objects.ts';
@@ -88,4 +90,24 @@ t.test('--all with the flake of a host adopts its guests, and others keep their 
     api.seen('adoptVm').map(({ body }) => body),
     [{ vm: 'wiki', ...ofHost }, { vm: 'dns', ...ofHost }, { vm: 'web' }],
   );
+});
+
+t.test('--all falls back on a flake in the store, and goes on after a microVM that fails', async (t) => {
+  const api = await ApiDouble.start(t);
+  const found = { kind: 'foreign', pid: 7, flake: '/nix/store/a-source', adoptable: true, reason: '' } as const;
+  api.on('listFound', () => ({ host: 'n2', items: ['own', 'broken', 'wiki'].map((name) => ({ ...found, name })) }));
+  api.on('adoptVm', ({ body }) => {
+    const { vm: name, flake } = ROUTES.adoptVm.body.parse(body);
+    if (name === 'broken') throw new N3xError('N3X_DRIVER', 'syntax error');
+    if (name === 'own' && flake !== undefined)
+      throw new N3xError('N3X_DRIVER', 'no such guest', { details: { reason: 'AttributeMissing' } });
+    return { vm: makeVm({ name }), changed: true, index: 9 };
+  });
+  const args = ['vm', 'adopt', '--all', '--host', 'n2', '--flake', 'github:me/infra#n2', '--socket', api.socket];
+  const { code, stdout, stderr } = await runCli(args);
+  t.same([code, stderr], [1, 'broken: not adopted: syntax error\n']);
+  t.match(stdout, /^vm own: adopted on n2.*\nvm wiki: adopted on n2.*\n$/);
+  t.same(JSON.parse((await runCli([...args, '-o', 'json'])).stdout).failed, [
+    { name: 'broken', error: { code: 'N3X_DRIVER', message: 'syntax error' } },
+  ]);
 });

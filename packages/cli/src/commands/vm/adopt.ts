@@ -2,13 +2,15 @@
 
 import type { FoundVmView } from '@n3x/core/api/adoption-routes';
 import type { VmChangeResponse } from '@n3x/core/api/schemas';
-import { N3xError } from '@n3x/core/base/errors';
+import { type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import { parseAttribute } from '@n3x/core/model/vm/flake-attribute';
 import { isInStore } from '@n3x/core/model/vm/flake-refs';
 import type { Context } from '../../invocation/context.ts';
+import { ExitWith, exitCodeOf } from '../../output/exit-codes.ts';
 import { vmLine } from '../../output/vm-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseFlake } from '../../sdk/requests/flake-reference.ts';
+import { printable } from '../../sdk/texts/printable.ts';
 
 export interface AdoptOptions {
   readonly all?: true;
@@ -102,28 +104,63 @@ export async function adopt(context: Context, [name]: readonly string[], options
     const done = answer.changed ? `adopted on ${host}` : 'unchanged';
     return context.show(answer, { names: [name], text: () => vmLine(answer.vm, done) });
   }
+  await adoptAll(context, host, flakeSource, adoptOne);
+}
+
+type FlakeFields = ReturnType<typeof flakeFields>;
+type AdoptOne = (vm: string, source: FlakeFields) => Promise<VmChangeResponse>;
+
+/** Errors that concern one microVM. After any other, the next one would fail too. */
+const OF_ONE_MICROVM: readonly ErrorCode[] = [
+  'N3X_DRIVER',
+  'N3X_REFUSED',
+  'N3X_CONFLICT',
+  'N3X_NOT_FOUND',
+  'N3X_INVALID',
+];
+
+/**
+ * Adopts one microVM of `--all`. Its own record of its flake wins over `--flake`, unless it is missing or only a path in
+ * the Nix store. That path is still used for a microVM that `--flake` lacks, such as one of `microvm -c`.
+ */
+async function adoptFound({ name, flake }: FoundVmView, given: FlakeFields, adoptOne: AdoptOne) {
+  if (given.flake === undefined || (flake !== null && !isInStore(flake))) return await adoptOne(name, {});
+  try {
+    return await adoptOne(name, given);
+  } catch (error) {
+    const isLacking = error instanceof N3xError && error.details?.['reason'] === 'AttributeMissing';
+    if (flake === null || !isLacking) throw error;
+    return await adoptOne(name, {});
+  }
+}
+
+/** Adopts the microVMs of a host, and names each at once. One that fails does not keep the others out. */
+async function adoptAll(context: Context, host: string, given: FlakeFields, adoptOne: AdoptOne): Promise<void> {
   const found = await context.call('listFound', { params: { name: host } });
-  const adopted: VmChangeResponse[] = [];
   // `--all` skips microVMs that n3x made for another cluster or host (`leftBy`), which may still need them. They must
   // be adopted by name. With `--flake`, it also tries the `foreign` microVMs that are not adoptable on their own.
   const mayAdopt = ({ adoptable, kind, leftBy }: FoundVmView): boolean =>
-    (adoptable || (kind === 'foreign' && flakeSource.flake !== undefined)) && leftBy === undefined;
-  for (const { name: vm, flake } of found.items.filter(mayAdopt)) {
-    // A microVM's own record of its flake wins over `--flake`, unless it is missing or only a path in the Nix store.
-    adopted.push(await adoptOne(vm, flake === null || isInStore(flake) ? flakeSource : {}));
+    (adoptable || (kind === 'foreign' && given.flake !== undefined)) && leftBy === undefined;
+  const adopted: VmChangeResponse[] = [];
+  const failed: { name: string; error: N3xError }[] = [];
+  for (const vm of found.items.filter(mayAdopt)) {
+    try {
+      const answer = await adoptFound(vm, given, adoptOne);
+      adopted.push(answer);
+      const text = () => vmLine(answer.vm, `adopted on ${host}`);
+      if (!context.structured) await context.show(answer, { names: [answer.vm.name], text });
+    } catch (error) {
+      if (!(error instanceof N3xError) || !OF_ONE_MICROVM.includes(error.code)) throw error;
+      failed.push({ name: vm.name, error });
+      context.note(`${vm.name}: not adopted: ${printable(error.message)}`);
+    }
   }
   const left = found.items.filter((vm) => !mayAdopt(vm));
   for (const { name: vm, reason, leftBy } of left) {
     context.note(`${vm}: not adopted: ${reason === '' ? `${leftBy} made it; adopt it by its name` : reason}`);
   }
-  await context.show(
-    { host, adopted, left },
-    {
-      names: adopted.map(({ vm }) => vm.name),
-      text: () =>
-        adopted.length === 0
-          ? `host ${host}: nothing to adopt\n`
-          : adopted.map(({ vm }) => vmLine(vm, `adopted on ${host}`)).join(''),
-    },
-  );
+  const text = () => (adopted.length + failed.length === 0 ? `host ${host}: nothing to adopt\n` : '');
+  const failures = failed.map(({ name, error }) => ({ name, error: error.toBody() }));
+  await context.show({ host, adopted, left, ...(failed.length > 0 && { failed: failures }) }, { names: [], text });
+  if (failed[0] !== undefined) throw new ExitWith(exitCodeOf(failed[0].error));
 }

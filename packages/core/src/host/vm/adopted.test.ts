@@ -29,6 +29,10 @@ function mark(host: Host, epoch: number | undefined): void {
 
 t.test('what is taken over runs on: nothing is built, started or stopped', (t) => {
   const { host, epoch } = adopting();
+  host.aheadMs = (host.vm().decision?.atMs ?? 0) - host.nowMs;
+  t.same(host.settle(), []);
+  t.same([host.vm().status.phase, host.vm().status.reason], ['starting', 'Adopted'], 'its request is still at work');
+  host.nowMs += 30_000;
   t.same(host.settle(), []);
   t.match(host.vm().status, {
     phase: 'failed',

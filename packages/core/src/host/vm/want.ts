@@ -412,6 +412,18 @@ export function unmanagedText(name: string, { leftBy }: ObservedVm): string {
   return `a microVM ${name} of ${leftBy} is on this host and is left alone: \`n3xctl host orphans\` shows how to clean it up`;
 }
 
+/** Time in ms for the request that has recorded an adoption to take the microVM over. */
+const TAKE_OVER_MS = 30_000;
+
+/** The status of an adopted VM whose microVM has no marker. That is a failure only once its request has had its time. */
+function seenBeforeTakeOver({ name, status, decision }: Vm, observed: ObservedVm | undefined, wallMs: number): Seen {
+  if (observed === undefined)
+    return seenOf('failed', 'Gone', 'its files from before n3x managed it are gone from this host');
+  if (status.reason === 'Adopted' && Math.abs(wallMs - (decision?.atMs ?? 0)) < TAKE_OVER_MS)
+    return seenOf(status.phase, status.reason, status.message);
+  return seenOf('failed', 'NotAdopted', `this host has not taken it over yet: repeat \`n3xctl vm adopt ${name}\``);
+}
+
 /** The next step for a VM that is assigned to this host at `epoch` and is not being deleted. */
 export function stepFor(
   vm: Vm,
@@ -423,11 +435,7 @@ export function stepFor(
 ): Step {
   if (vm.adoptedAt === epoch && observed?.managed === undefined) {
     // The VM's files exist only on this host. A build would replace them with something else.
-    const message =
-      observed === undefined
-        ? `its files from before n3x managed it are gone from this host`
-        : `this host has not taken it over yet: repeat \`n3xctl vm adopt ${vm.name}\``;
-    return { seen: seenOf('failed', observed === undefined ? 'Gone' : 'NotAdopted', message) };
+    return { seen: seenBeforeTakeOver(vm, observed, clocks.wallMs) };
   }
   if (observed !== undefined && observed.managed === undefined) {
     // n3x never touches a microVM that it does not manage.
