@@ -1,4 +1,5 @@
 import t from 'tap';
+import { backupGapProblem } from '../machine/backup/gaps.ts';
 import { activeJobs } from '../machine/backup/queue.ts';
 import { DataCluster } from '../machine/snapshot/test-cluster.ts';
 import { manifestSchema } from '../model/backup/backup-job.ts';
@@ -76,4 +77,18 @@ t.test('a schedule names the VMs with data that it skips, and a later share gets
   const spec = vmSpecSchema.parse({ source: { kind: 'flake', ref: 'github:me/vms', attribute: 'db' } });
   const dataPlaces = [{ type: 'image' as const, path: 'var.img' }];
   t.match(skipped({ ...lab.db, spec, dataPlaces }), 'it makes no backups of db');
+});
+
+t.test('a new guest of a flake lacks nothing before its build shows its disks', async (t) => {
+  const lab = new DataCluster();
+  const nightly = schedule(lab);
+  const spec = vmSpecSchema.parse({ source: { kind: 'flake', ref: 'github:me/infra', attribute: 'mail' } });
+  lab.run({ type: 'vmCreate', name: 'mail', uid: 'u-mail', spec, power: 'running' });
+  const mail = lab.state.vm('mail');
+  if (mail === undefined) throw new Error('the VM is gone');
+  t.equal(told([...notesOn(lab.state, undefined, mail), ...scheduleGapNotes(lab.state, nightly, mail)]), '');
+  const dataPlaces = [{ type: 'image' as const, path: '/srv/mail.img' }];
+  const built = { ...mail, dataPlaces, status: { ...mail.status, evaluated: { vcpu: 1, memoryMib: 512 } } };
+  t.match(told(scheduleGapNotes(lab.state, nightly, built)), 'the image /srv/mail.img');
+  t.match(backupGapProblem(lab.state, built), 'the image /srv/mail.img');
 });

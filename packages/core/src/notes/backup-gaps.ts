@@ -146,10 +146,19 @@ function skipsWithoutVolumes({ settings }: BackupSchedule): boolean {
   return Object.keys(settings.select).length === 0;
 }
 
+/**
+ * Whether nothing is known of a VM's disks and shares before its first build. They may all become volumes then. If not,
+ * the warning `BackupPartial` says so.
+ */
+function awaitsFirstBuild(vm: Vm): boolean {
+  const places = unsavedPlaces(vm);
+  return vm.status.evaluated === undefined && places.length > 0 && places.every(({ type }) => type === 'unknown');
+}
+
 /** Returns notes on the data of a VM that a schedule does not save. */
 export function scheduleGapNotes(state: ClusterState, schedule: BackupSchedule, vm: Vm): Note[] {
   const { name } = vm;
-  if (vm.deleting || !matchesSchedule(schedule, vm)) return [];
+  if (vm.deleting || awaitsFirstBuild(vm) || !matchesSchedule(schedule, vm)) return [];
   if (hasOnlyUnsavedData(vm)) {
     const message = `it makes no backups of ${name}, which ${unsavedText(vm)}`;
     return [{ code: 'BackupLacks', message }];
@@ -165,7 +174,7 @@ function scheduledGaps(state: ClusterState, guest: Vm | VmSet): string[] {
   const spec = specOf(guest);
   const schedules = [...state.table('backupschedule').all()];
   if (!schedules.some((one) => matchesSchedule(one, { name: guest.name, spec }))) return [];
-  return guest.kind === 'vm' ? unsavedData(guest) : outsideVolumes(spec);
+  return guest.kind === 'vm' && !awaitsFirstBuild(guest) ? unsavedData(guest) : outsideVolumes(spec);
 }
 
 /**
