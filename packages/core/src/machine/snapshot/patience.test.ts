@@ -34,6 +34,22 @@ t.test('a VM waits longer than its limit of loss, and then names what it has los
   t.same(losses(lab), []);
 });
 
+t.test('a deleted host keeps no writes', async (t) => {
+  const lab = patient();
+  const old = lab.uid();
+  lab.wallMs += 10_000;
+  lab.lose();
+  lab.settle(120);
+  lab.run({ type: 'hostRemove', name: 'n1', force: true });
+  lab.run({ type: 'hostRemoved', hostId: 1 });
+  t.match(
+    losses(lab)[0]?.message,
+    new RegExp(`They were in ${old}.* on n1, which has left the cluster: .n3xctl volume delete ${old}`),
+  );
+  for (const { uid } of [...lab.state.table('volume').all()]) lab.run({ type: 'volumeDelete', uid });
+  t.same(losses(lab), []);
+});
+
 t.test('a cluster without the setting waits two minutes, and one with an explicit 0 does not', async (t) => {
   const lab = patient();
   t.equal(lab.state.cluster?.settings.replicaWaitSeconds, undefined);

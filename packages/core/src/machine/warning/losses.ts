@@ -5,6 +5,7 @@
 import { firstFew } from '../../base/first-few.ts';
 import { utcText } from '../../base/utc-text.ts';
 import { NOT_STOPPED } from '../../model/vm/ignored-stop.ts';
+import type { StoredVolume } from '../../model/volume/volume.ts';
 import type { Warning, WarningCode } from '../../model/warning/warning.ts';
 import type { ClusterState } from '../state/state.ts';
 
@@ -38,6 +39,15 @@ export const UNDELAYED_CODES: ReadonlySet<string> = new Set<WarningCode>([
   ...EVENT_CODES.values(),
 ]);
 
+/** Says who has the writes in the replaced volumes `uids`, of which `first` is one, and what a user can do. */
+function whereWritesAre(state: ClusterState, { uid, place }: StoredVolume, uids: readonly string[]): string {
+  const deletion = `\`n3xctl volume delete ${uid}\``;
+  if (place !== undefined && state.host(place.hostId) === undefined)
+    return `They were in ${firstFew(uids, 2)} on ${place.host}, which has left the cluster: ${deletion} ends this warning`;
+  const advice = `\`n3xctl volume show ${uid}\` says how to read them or go back, and ${deletion} discards them`;
+  return `${place?.host ?? 'its former host'} keeps them in ${firstFew(uids, 2)}: ${advice}`;
+}
+
 /** Yields one warning for each failover that has lost writes, for as long as a replaced volume still holds them. */
 export function* lostWrites(state: ClusterState): Generator<Loss> {
   // `replaced.untilMs` is set only if a failover lost writes. They lie between `afterMs` and that time.
@@ -54,9 +64,7 @@ export function* lostWrites(state: ClusterState): Generator<Loss> {
     const uids = volumes.map(({ uid }) => uid);
     // The end is shown without its date.
     const span = `${utcText(afterMs)} to ${utcText(untilMs).slice(11)} UTC`;
-    const where = `${first.place?.host ?? 'its former host'} keeps them in ${firstFew(uids, 2)}`;
-    const advice = `\`n3xctl volume show ${first.uid}\` says how to read them or go back, and \`n3xctl volume delete ${first.uid}\` discards them`;
-    const message = `a failover lost its writes from ${span}. ${where}: ${advice}`;
+    const message = `a failover lost its writes from ${span}. ${whereWritesAre(state, first, uids)}`;
     yield {
       kind: 'vm',
       name: first.formerVm,
