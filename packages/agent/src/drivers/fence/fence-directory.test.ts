@@ -1,6 +1,6 @@
-/** Thaws whose programs fail or hang. `tests/compliance/fence` has those that work. */
+/** Writes at the same time, and thaws whose programs fail or hang. `tests/compliance/fence` has those that work. */
 import { execFileSync, spawn } from 'node:child_process';
-import { mkdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
@@ -51,4 +51,26 @@ t.test('a thaw does not wait for the disk with its notes', async (t) => {
   t.equal(await thaw(), true);
   t.notOk(await isStopped());
   t.match(execFileSync('pgrep', ['-f', `${base}/run`], { encoding: 'utf8' }), /\d/, 'the script still runs');
+});
+
+t.test('a restore beside new entries fails no write, and leaves the newest of each', async (t) => {
+  const base = await scratch(t);
+  const directory = await FenceDirectory.open(join(base, 'run'), join(base, 'vms'));
+  const units = Array.from({ length: 20 }, (_, at) => `microvm@vm${at}.service`);
+  const change = async (unit: string, at: number) => {
+    await directory.listUnit(unit);
+    await (at % 2 === 0 ? directory.unlistUnit(unit) : directory.listUnit(unit, { pid: 7, startTicks: '9' }));
+  };
+  for (let round = 0; round < 10; round++) {
+    for (const unit of units) await directory.unlistUnit(unit);
+    await Promise.all(
+      units.flatMap((unit, at) => [directory.restore(), change(unit, at), directory.write('deadline', '1')]),
+    );
+    const kept = units.filter((_, at) => at % 2 === 1);
+    t.same((await readdir(join(directory.path, 'units'))).sort(), kept.toSorted());
+    t.same(
+      await Promise.all(kept.map((unit) => directory.read(join('units', unit)))),
+      kept.map(() => '7 9'),
+    );
+  }
 });

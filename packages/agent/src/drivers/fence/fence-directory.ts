@@ -30,7 +30,7 @@ import {
 } from '../../base/disk.ts';
 import { childEnvironment, exec } from '../../base/exec.ts';
 import { exists, isMissing, readIfThere, unlessMissing } from '../../base/files.ts';
-import { discard } from '../../base/guarded-files.ts';
+import { discard, randomSibling } from '../../base/guarded-files.ts';
 import { inlineScript } from '../../base/inline-script.ts';
 import { FREEZER, SYSTEM_CALLS } from './locked-script.ts';
 import { hundredths } from './watchdog.ts';
@@ -228,7 +228,16 @@ export class FenceDirectory {
       await this.#createSkeleton();
     }
     if (!(await this.has('boot'))) await this.#createSkeleton();
-    for (const [entry, text] of this.#listed) if (!existingEntries.has(entry)) await this.#replace(entry, text);
+    for (const entry of this.#listed.keys()) if (!existingEntries.has(entry)) await this.#restoreEntry(entry);
+  }
+
+  /** Writes a listed entry. If it changes or leaves its list meanwhile, this write may have undone that, and follows it. */
+  async #restoreEntry(entry: string): Promise<void> {
+    let written: string | undefined;
+    while (written !== this.#listed.get(entry)) {
+      written = this.#listed.get(entry);
+      await (written === undefined ? this.remove(entry) : this.#replace(entry, written));
+    }
   }
 
   /** Creates a separate directory next to this one, for a test of the watchdog. */
@@ -293,8 +302,10 @@ export class FenceDirectory {
   /** Not synced, because it need not survive a reboot. */
   async #replace(entry: string, text: string): Promise<void> {
     const path = join(this.path, entry);
-    await writeFile(`${path}.tmp`, `${text}\n`);
-    await rename(`${path}.tmp`, path);
+    // `restore` may write the same entry at the same time.
+    const temporary = randomSibling(path);
+    await writeFile(temporary, `${text}\n`);
+    await rename(temporary, path);
   }
 
   async has(entry: string): Promise<boolean> {
