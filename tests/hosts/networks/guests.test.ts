@@ -196,6 +196,9 @@ await t.test('the name server has its own unit, which restarts it', async (t) =>
   const pid = async () => (await n1.must(['systemctl', 'show', '--value', '-p', 'MainPID', 'n3x-names-*'])).trim();
   const before = await pid();
   t.match(before, /^[1-9]\d*$/);
+  const stoppedEarlier = (await n1.unit('n3x-names-*', ['Before']))['Before']?.split(' ');
+  for (const unit of ['n3xd.service', (await n1.unit('microvm@a.service', ['Slice']))['Slice'] ?? ''])
+    t.ok(stoppedEarlier?.includes(unit), `a shutdown stops it after ${unit}`);
   await n1.must(['kill', '-KILL', before]);
   await until('it is back', PATIENCE_MS, async () => ![before, '0', ''].includes(await pid()));
 });

@@ -125,6 +125,8 @@ export class NameServer {
       ...(['systemd-run', '--quiet', '--collect', '--no-ask-password', `--unit=${this.#unit}`] as const),
       '--description=n3x: names and addresses of guests',
       '--service-type=forking',
+      // So a shutdown stops it after the guests, whose units are in this slice, and after n3xd, which would start it again.
+      '--property=Before=n3xd.service system-microvm.slice',
       ...['--property=Restart=on-abnormal', `--property=StandardError=file:${errors}`],
       ...server,
     ] as const;
