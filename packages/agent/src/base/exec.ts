@@ -8,7 +8,7 @@ import {
 } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { constants, setPriority } from 'node:os';
+import { constants, setPriority, userInfo } from 'node:os';
 import type { Readable, Writable } from 'node:stream';
 import { hasCode } from './files.ts';
 import { maskInherited } from './inherited-files.ts';
@@ -87,6 +87,11 @@ export function childEnvironment(variables: Readonly<Record<string, string>> = {
   const environment = { ...process.env };
   for (const name of SYSTEMD_VARIABLES) delete environment[name];
   return { ...environment, ...variables };
+}
+
+/** The home of the daemon's user. systemd gives a service of root no `HOME`, and Git then reads none of root's settings. */
+export function ownHome(): string {
+  return process.env['HOME'] ?? userInfo().homedir;
 }
 
 /** Directories with tools that are not on every PATH. */

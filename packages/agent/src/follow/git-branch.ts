@@ -63,7 +63,7 @@ class Git {
     const result = await exec(argv, {
       ...(user && { user }),
       cwd: '/',
-      env: childEnvironment({ ...(user && userEnvironment(user)), ...variables }),
+      env: childEnvironment({ ...userEnvironment(user), ...variables }),
       timeoutMs,
       signal: this.#signal,
       keepBytes: 65_536,

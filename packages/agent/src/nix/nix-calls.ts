@@ -81,7 +81,7 @@ export async function callNix(
   user?: NixUser,
 ): Promise<NixResult> {
   const variables = {
-    ...(user === undefined ? {} : userEnvironment(user)),
+    ...userEnvironment(user),
     ...IN_ENGLISH,
     NIX_CONFIG: nixConfig(process.env['NIX_CONFIG'], extraConfig),
     [BUILD_VARIABLE]: directory,

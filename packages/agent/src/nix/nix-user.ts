@@ -5,6 +5,7 @@
 
 import { userInfo } from 'node:os';
 import { readFile } from '../base/disk.ts';
+import { ownHome } from '../base/exec.ts';
 import { DriverFailure } from '../base/failure.ts';
 
 /** A user of this host. */
@@ -32,7 +33,8 @@ export async function findNixUser(name: string | undefined, database = '/etc/pas
   return { name, uid: Number(uid), gid: Number(gid), home };
 }
 
-/** Environment variables that differ between users. */
-export function userEnvironment({ name, home }: NixUser): Record<string, string> {
-  return { HOME: home, USER: name, LOGNAME: name };
+/** Environment variables that differ between users. Without a user, they are for n3xd's own. */
+export function userEnvironment(user: NixUser | undefined): Record<string, string> {
+  if (user === undefined) return { HOME: ownHome() };
+  return { HOME: user.home, USER: user.name, LOGNAME: user.name };
 }

@@ -4,7 +4,7 @@
  */
 import type { RolloutCheck } from '@n3x/core/model/rollout/rollout';
 import type { PartOutcome } from '@n3x/core/ports/system';
-import { childEnvironment, type Exec } from '../../base/exec.ts';
+import { childEnvironment, type Exec, ownHome } from '../../base/exec.ts';
 import { pause } from '../../base/waiting.ts';
 import { changedByOthers, newFailuresMessage, stoppedUnitsMessage } from './activation.ts';
 import { type SystemPlaces, systemsOf } from './places.ts';
@@ -133,7 +133,7 @@ async function problemOf(check: RolloutCheck, host: CheckedHost, signal: AbortSi
       return await httpProblem(check.url, signal);
     case 'command': {
       const [program = '', ...args] = check.argv;
-      const env = childEnvironment({ PATH: host.places.path });
+      const env = childEnvironment({ PATH: host.places.path, HOME: ownHome() });
       const result = await host.exec([program, ...args], { timeoutMs: CHECK_TIMEOUT_MS, env, signal });
       return result.code === 0 ? undefined : `${check.argv.join(' ')}: ${whatWentWrong(result)}`;
     }

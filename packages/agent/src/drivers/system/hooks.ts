@@ -11,7 +11,7 @@ import type { ObservedSystem, ObservedTurn, PartOutcome, TurnForHooks } from '@n
 import { z } from 'zod';
 import { writeFileAtomically } from '../../base/atomic-file.ts';
 import { mkdir, rm } from '../../base/disk.ts';
-import { childEnvironment } from '../../base/exec.ts';
+import { childEnvironment, ownHome } from '../../base/exec.ts';
 import { exists, readJsonFile } from '../../base/files.ts';
 import type { ArmedHost } from './arming.ts';
 import { journalName } from './places.ts';
@@ -91,6 +91,7 @@ export class Hooks {
       '--collect',
       `--unit=${UNIT}`,
       `--setenv=PATH=${places.current}/sw/bin:${places.path}`,
+      `--setenv=HOME=${ownHome()}`,
     ];
     const command = ['systemd-run', ...flags, ...properties, '/bin/sh', '-e', this.#program(hook), turn.way] as const;
     const beganMs = performance.now();
