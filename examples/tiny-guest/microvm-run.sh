@@ -87,10 +87,11 @@ case " $* "@kernelParams@" " in
   *" tiny.pci "*) drivers=pvpanic-pci no_pci= ;;
   *) drivers= no_pci=pci=off ;;
 esac
-[ @arch@ = x86_64 ] || drivers="$drivers gpio_keys crc32c_generic ext4"
+[ @arch@ = x86_64 ] || drivers="$drivers gpio_keys"
 order=
 if [ -r "$modules/modules.dep" ]; then
-  for wanted in virtio_mmio virtio_pci virtio_net virtio_blk virtio_balloon button evdev $drivers ${hook:+virtio_console}; do
+  for wanted in virtio_mmio virtio_pci virtio_net virtio_blk virtio_balloon button evdev af_packet crc32c_generic ext4 \
+    $drivers ${hook:+virtio_console}; do
     line=$(grep -m 1 "/$wanted\.ko[.a-z]*:" "$modules/modules.dep" || true)
     needed=
     for dependency in ${line#*:}; do needed="$dependency $needed"; done
@@ -171,5 +172,5 @@ exec "$qemu" -name "$name" $machine $cpu -m @mem@M -smp @vcpu@ \
   -kernel "$kernel" -initrd initrd.cpio \
   -append "console=$console reboot=t panic=-1 quiet $lean $quirks"@kernelParams@ \
   -chardev stdio,id=stdio,signal=off -serial chardev:stdio \
-  -chardev pipe,id=ctl,path="$name.ctl" -mon chardev=ctl,mode=readline $qmp \
+  -chardev pipe,id=ctl,path="$name.ctl" -monitor chardev:ctl $qmp \
   "$@" $(@extraArgsScript@)
