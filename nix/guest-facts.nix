@@ -3,6 +3,7 @@ config:
 let
   inherit (config) microvm;
   interfaces = microvm.interfaces or [ ];
+  mountPointOf = one: let tried = builtins.tryEval (one.mountPoint or null); in if tried.success then tried.value else null;
   countDisks = microvm:
     builtins.length (builtins.filter (one: builtins.match "n3x-secrets|.*-n3x-settings" (one.image or "") == null) microvm.volumes)
     + builtins.length (builtins.filter (share: share.source != "/nix/store") microvm.shares);
@@ -32,7 +33,8 @@ let
         fsType = one.fsType or "ext4";
         label = one.label or null;
         format = one.imageType or "raw";
-      }) (builtins.filter (one: !isStored one.image) microvm.volumes);
+      } // (if one.autoCreate or true && one.mkfsExtraArgs or [ ] != [ ] then { customSize = tried (one.size or null); } else { })
+      ) (builtins.filter (one: !isStored one.image) microvm.volumes);
       shares = map (one: {
         path = if isStored one.source then "/nix/store" else text one.source;
         mountPoint = text (tried (one.mountPoint or null));
@@ -63,6 +65,7 @@ in
   inherit (microvm) vcpu mem;
   disks = countDisks microvm;
   places = listPlaces microvm;
+  resized = builtins.filter (path: path != null && config.fileSystems.${path}.autoResize or false) (map mountPointOf microvm.volumes);
   taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") interfaces);
   vsockCid = microvm.vsock.cid or null;
   addresses = if builtins.any (one: one.type != "user") interfaces then staticAddresses config else [ ];

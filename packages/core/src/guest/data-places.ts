@@ -44,7 +44,8 @@ export const LIST_PLACES = `microvm:
         fsType = one.fsType or "ext4";
         label = one.label or null;
         format = one.imageType or "raw";
-      }) (builtins.filter (one: !isStored one.image) microvm.volumes);
+      } // (if one.autoCreate or true && one.mkfsExtraArgs or [ ] != [ ] then { customSize = tried (one.size or null); } else { })
+      ) (builtins.filter (one: !isStored one.image) microvm.volumes);
       shares = map (one: {
         path = if isStored one.source then "/nix/store" else text one.source;
         mountPoint = text (tried (one.mountPoint or null));
@@ -59,6 +60,7 @@ export const LIST_PLACES = `microvm:
 const shareSchema = z.object({ path: z.string(), mountPoint: z.string().nullable(), readOnly: z.boolean() });
 const imageSchema = shareSchema.extend({
   size: z.int().nullable(),
+  customSize: z.int().nullish(),
   fsType: z.string(),
   label: z.string().nullable(),
   format: z.string(),
@@ -113,11 +115,12 @@ function imageObstacle(image: z.infer<typeof imageSchema>, { script, overlay }: 
 }
 
 function imageOf(image: z.infer<typeof imageSchema>, listed: Listed): DataPlace {
-  const { size, fsType, label } = image;
+  const { size, customSize, fsType, label } = image;
   const obstacle = imageObstacle(image, listed);
   return {
     ...placeOf('image', image),
     ...(size !== null && size > 0 && { sizeMib: size }),
+    ...(customSize != null && customSize > 0 && { customSizeMib: customSize }),
     fsType,
     ...(label && { label }),
     ...(obstacle && { obstacle }),

@@ -10,6 +10,7 @@ export const GUEST_FACTS = `config:
 let
   inherit (config) microvm;
   interfaces = microvm.interfaces or [ ];
+  mountPointOf = one: let tried = builtins.tryEval (one.mountPoint or null); in if tried.success then tried.value else null;
   countDisks = ${COUNT_DISKS};
   listPlaces = ${LIST_PLACES};
   staticAddresses = ${STATIC_ADDRESSES};
@@ -18,6 +19,7 @@ in
   inherit (microvm) vcpu mem;
   disks = countDisks microvm;
   places = listPlaces microvm;
+  resized = builtins.filter (path: path != null && config.fileSystems.\${path}.autoResize or false) (map mountPointOf microvm.volumes);
   taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") interfaces);
   vsockCid = microvm.vsock.cid or null;
   addresses = if builtins.any (one: one.type != "user") interfaces then staticAddresses config else [ ];
@@ -45,17 +47,19 @@ export const guestFactsSchema = z
     mem: z.int().min(1),
     disks: z.int().min(0),
     places: z.unknown().optional().transform(readPlaces),
+    /** The mount points with `autoResize`. */
+    resized: z.array(z.string()).default([]),
     taps: z.array(z.object({ name: z.string(), mac: z.string() })).default([]),
     vsockCid: z.int().nullable(),
     addresses: z.array(z.string()),
   })
-  .transform(({ vcpu, mem, disks, places, taps, vsockCid, addresses }): Evaluated => {
+  .transform(({ vcpu, mem, disks, places, resized, taps, vsockCid, addresses }): Evaluated => {
     const guest = { ...(vsockCid !== null && { vsockCid }), ...addressFacts(addresses).guest };
     return {
       vcpu,
       memoryMib: mem,
       disks,
-      places,
+      places: places.map((one) => (resized.includes(one.mountPoint ?? '') ? { ...one, isResizedByGuest: true } : one)),
       ...(taps.length > 0 && { taps }),
       ...(Object.keys(guest).length > 0 && { guest }),
     };

@@ -202,7 +202,9 @@ export function growthNote(fsType: VmVolume['fsType'], isDeclared = false): Note
   if (isDeclared)
     return {
       code: 'GuestMustGrow',
-      message: 'grow the file system in the guest, or set its autoResize and restart the VM',
+      message: fsType.startsWith('ext')
+        ? 'its file system grows at the next start of the VM. Until then, you can run resize2fs in the guest'
+        : 'grow the file system in the guest, or set its autoResize and restart the VM',
     };
   const message =
     fsType === 'none'

@@ -17,6 +17,7 @@ share=$(count virtiofs persist /persist)
 
 # The power button. Its device is opened first, so that no press after the counts is lost.
 exec 3</dev/input/event0
+echo "size of /var: $(df -m /var | awk 'END { print $2 }')"
 echo "boots: image=$image share=$share $(grep -o 'version=[0-9]*' /proc/cmdline)."
 printf '\r\nwiki login: '
 dd bs=24 count=1 <&3 >/dev/null 2>&1

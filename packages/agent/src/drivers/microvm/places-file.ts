@@ -26,6 +26,10 @@ const fileSchema = z.object({
    * `isNew` marks an image that the runner of the last start was about to create.
    */
   seen: z.array(z.object({ path: z.string(), mount: z.string(), isNew: z.literal(true).optional() })),
+  /** The image whose file system is being grown. After an interruption it must be repaired. */
+  resizing: z.string().optional(),
+  /** The images that the last start has left too small. */
+  notGrown: z.array(z.object({ path: z.string(), why: z.string() })).optional(),
 });
 /** The content of the file. */
 export type PlacesRecord = z.infer<typeof fileSchema>;

@@ -68,7 +68,7 @@ function isInput(place: DataPlace): boolean {
  * path (`isOccupied`), and why it cannot become a volume (`obstacle`).
  */
 async function onThisHost(layout: Layout, name: string, evaluated: DataPlace): Promise<DataPlace> {
-  const { isOccupied: _, isRemote: _remote, obstacle: known, ...place } = evaluated;
+  const { isOccupied: _, isRemote: _remote, notGrown: _notGrown, obstacle: known, ...place } = evaluated;
   if (isInput(place)) return { ...place, ...(!(await isVacant(place.path)) && { isOccupied: true }) };
   if (!isInVmDirectory(place)) return { ...place, ...(known && { obstacle: known }) };
   const cannotMount = place.type === 'share' && !(await canMountShares());

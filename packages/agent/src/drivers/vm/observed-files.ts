@@ -52,7 +52,11 @@ export async function readBuild(
   // includes Nix code from its user, and only then does `disks` exist.
   const record = evaluated?.disks === undefined ? undefined : await readPlacesRecord(layout, name);
   // The places count only if they were recorded for the current runner, or if there is no current runner.
-  const places = record?.runner === (links.currentRunner ?? record?.runner) ? record?.places : undefined;
+  const recorded = record?.runner === (links.currentRunner ?? record?.runner) ? record?.places : undefined;
+  const places = recorded?.map((place) => {
+    const notGrown = record?.notGrown?.find(({ path }) => path === place.path)?.why;
+    return notGrown === undefined ? place : { ...place, notGrown };
+  });
   const macs = record === undefined || links.currentRunner === undefined ? [] : await readMacs(links.currentRunner);
   return {
     ...(evaluated === undefined

@@ -35,6 +35,7 @@ import { writeTaps } from '../microvm/taps-file.ts';
 import { reserveVirtiofsFiles } from '../microvm/virtiofs.ts';
 import type { UserFilter } from '../network/user-filter.ts';
 import { attachDeclared, detachDeclared, unmountShares } from '../storage/declared/attach.ts';
+import { growImages } from '../storage/declared/growth.ts';
 import type { VolumeDriver } from '../storage/volume-driver.ts';
 import type { MachineHost } from './boot/machines.ts';
 import { asBuilt, type MadeRunner, type VmBuilder } from './build/vm-builder.ts';
@@ -331,6 +332,7 @@ export class VmActions {
         await attachDeclared(this.#context, volumes.store, vm);
         await preparePlaces(layout, vm, marker, this.#context.allowsTmpfs?.());
         await volumes.attach(vm, linkOf);
+        await growImages(layout, volumes.store, vm);
         return await this.#prepareAndLaunch(action, runner, firings);
       } catch (error) {
         // Unmount the shares here, because no stop will follow a start that has left no process.

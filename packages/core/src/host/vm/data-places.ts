@@ -5,7 +5,7 @@
 
 import { pastedWord } from '../../base/shell-word.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { type DataPlace, isInVmDirectory, isSamePlace } from '../../model/volume/data-place.ts';
+import { type DataPlace, isInVmDirectory, isSamePlace, wantedMib } from '../../model/volume/data-place.ts';
 import { dataPlaceText } from '../../model/volume/data-place-text.ts';
 import { canServe, nextPlaceOf, successorOf } from '../../model/volume/renamed-places.ts';
 import { declaredVolumes, placeTypeOf, serves, storageOf } from '../../model/volume/vm-data.ts';
@@ -22,7 +22,16 @@ export function placesAreKnown(vm: Vm, { evaluated }: ObservedVm): boolean {
   if (dataPlaces === undefined || places === undefined) return true;
   // The log must first reassign any volume whose place the build has replaced with another.
   if (vmVolumes(vm).some((volume) => nextPlaceOf(volume, vmVolumes(vm), places) !== undefined)) return false;
+  // The entry that brings a larger size to the log also grows the volume, and the guest must boot with that.
+  if (places.some((place) => isLargerThanIn(vm.status.evaluated?.places ?? [], place))) return false;
   return places.every((place) => dataPlaces.some((known) => isSamePlace(known, place)));
+}
+
+function isLargerThanIn(reported: readonly DataPlace[], place: DataPlace): boolean {
+  const known = reported.find((one) => isSamePlace(one, place));
+  // Before command format 9, the log lacks some sizes.
+  const knownMib = known && wantedMib(known);
+  return knownMib !== undefined && knownMib < (wantedMib(place) ?? 0);
 }
 
 /**

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { droppedVolumeProblem } from '../../host/vm/data-places.ts';
+import { droppedVolumeProblem, placesAreKnown } from '../../host/vm/data-places.ts';
 import { driverVm } from '../../host/vm/want.ts';
 import { type Vm, type VmSpecInput, type VmStatus, vmVolumes } from '../../model/vm/vm.ts';
 import type { DataPlace } from '../../model/volume/data-place.ts';
@@ -260,4 +260,38 @@ t.test('a backup is partial, with a warning, until each place is a volume in it 
   t.same([hasPartialBackup(lab.db), warning()], [true, undefined], 'the backup is older than the volumes');
   backUp();
   t.notOk(hasPartialBackup(lab.db));
+});
+
+const sizeWarning = ({ state, db }: Lab) =>
+  vmWarnings(state, db, 0).find(({ code }) => code === 'DiskNotGrown')?.message;
+
+t.test('a volume grows with the size that a build declares, and never shrinks', async (t) => {
+  const lab = new Lab(FLAKE).report([IMAGE]);
+  const sizes = () => vmVolumes(lab.db).map(({ sizeMib }) => sizeMib);
+  const larger = { ...IMAGE, sizeMib: 100 };
+  const observed = { name: 'db', ready: false, evaluated: { vcpu: 1, memoryMib: 512, places: [larger] } };
+  t.notOk(placesAreKnown(lab.db, observed), 'the guest does not start before the log has the size');
+  lab.rebuild().report([larger]);
+  t.same(sizes(), [100]);
+  t.ok(placesAreKnown(lab.db, observed));
+  lab.report([IMAGE]);
+  t.same([sizes(), sizeWarning(lab)], [[100], undefined]);
+  lab.report([{ type: 'image', path: 'var.img', mountPoint: '/var', customSizeMib: 120 }]);
+  t.same(sizes(), [120], 'also with mkfsExtraArgs');
+});
+
+t.test('a pool and a quota keep a volume at its size, with a warning', async (t) => {
+  const lab = new Lab(FLAKE).report([IMAGE]);
+  lab.report([{ ...IMAGE, sizeMib: 60_000_000 }]);
+  t.match(sizeWarning(lab), /^its image var.img has 64M instead of .*: n1 has .* free of .* in its pool default/);
+  lab.run({ type: 'projectSet', name: 'default', quotas: { diskMib: { maximum: 80 } } });
+  lab.report([{ ...IMAGE, sizeMib: 100 }]);
+  t.match(sizeWarning(lab), /instead of 100M: VM db cannot get 100M for var/);
+  t.equal(vmVolumes(lab.db)[0]?.sizeMib, 64);
+  lab.run({ type: 'projectSet', name: 'default', quotas: { diskMib: { maximum: 100 } } });
+  t.match(sizeWarning(lab), /restart the VM$/);
+  lab.report([{ ...IMAGE, sizeMib: 100 }], { phase: 'stopping' });
+  t.same([vmVolumes(lab.db)[0]?.sizeMib, sizeWarning(lab)], [100, undefined]);
+  lab.report([{ ...IMAGE, notGrown: 'cannot grow' }]);
+  t.equal(sizeWarning(lab), 'its image var.img cannot grow');
 });

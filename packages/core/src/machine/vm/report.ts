@@ -25,7 +25,7 @@ import { memberFailed } from '../set/set.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
-import { declareNewPlaces } from '../volume/declared.ts';
+import { declareNewPlaces, growDeclared } from '../volume/declared.ts';
 import { forgetDetached, updateMountPoints } from '../volume/renamed.ts';
 import { withoutOldDiskCount } from '../volume/volumes.ts';
 import { withoutColdBuild } from './cold-build.ts';
@@ -255,6 +255,7 @@ export function applyVmReport(tx: Transaction, command: VmCommand<'vmReport'>): 
     if (!applyReport(tx, hostId, report)) continue;
     settleIgnoredStop(tx, report.name);
     updateDataPlaces(tx, report.name);
+    growDeclared(tx, report.name);
     settleFormerAddresses(tx, report.name);
     changed = true;
   }

@@ -1,28 +1,31 @@
 /**
  * Creates "declared" volumes, which hold the data of a guest's "places": the disk images and shares that its own
- * configuration declares. A new, empty place gets its volume automatically.
+ * configuration declares. A new, empty place gets its volume automatically, and a volume grows with its place.
  */
 
 import type { Host } from '../../model/host/host.ts';
 import { poolEngine } from '../../model/mirror/mirror.ts';
 import { type Vm, VOLUMES_MAX, vmVolumes } from '../../model/vm/vm.ts';
-import { type DataPlace, type Declaration, isSamePlace } from '../../model/volume/data-place.ts';
+import { type DataPlace, type Declaration, isSamePlace, wantedMib } from '../../model/volume/data-place.ts';
 import { dataPlacesText, volumeObstacle } from '../../model/volume/data-place-text.ts';
-import { bindingPlaces, placesOf } from '../../model/volume/vm-data.ts';
+import { bindingPlaces, placesOf, serves } from '../../model/volume/vm-data.ts';
 import {
   DEFAULT_POOL,
   diskFileSystemSchema,
   NEW_VOLUMES_MAX,
   type VmVolume,
+  volumeSizeSchema,
   volumeUid,
 } from '../../model/volume/volume.ts';
 import { volumeNameFor } from '../../model/volume/volume-name.ts';
 import { aboutVm } from '../about.ts';
+import { inForce } from '../in-force.ts';
 import { quotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { withHome } from '../vm/data-places.ts';
 import { freeMib, moreRoomText, roomProblem } from './room.ts';
+import { applyVolumeGrow } from './settings.ts';
 
 /** A share declares no size. Its volume gets this many MiB, or twice its content, if the pool can spare that. */
 const DEFAULT_SHARE_MIB = 10_240;
@@ -144,4 +147,25 @@ export function declareNewPlaces(tx: Transaction, before: Vm, vm: Vm): Vm {
   }
   tx.event(aboutVm(vm.name), 'VolumeAdded', `gets volumes for ${dataPlacesText(newPlaces)}`);
   return tx.put(withHome(tx.state, { ...vm, volumes: [...vmVolumes(vm), ...added] }));
+}
+
+/** The volumes of a VM for which its installed build declares a larger size. */
+export function outgrownVolumes(vm: Vm): { readonly volume: VmVolume; readonly sizeMib: number }[] {
+  return (vm.status.evaluated?.places ?? []).flatMap((place) => {
+    const sizeMib = wantedMib(place) ?? 0;
+    const volume = vmVolumes(vm).find((one) => serves(one, place));
+    return volume !== undefined && volume.sizeMib < sizeMib && !place.readOnly ? { volume, sizeMib } : [];
+  });
+}
+
+/**
+ * Grows a VM's volumes to the sizes that its build declares. One that is refused keeps its size, is tried again with the
+ * next report, and has a warning meanwhile.
+ */
+export function growDeclared(tx: Transaction, name: string): void {
+  const vm = tx.state.vm(name);
+  if (vm === undefined || !inForce(tx.state, 9)) return;
+  for (const { volume, sizeMib } of outgrownVolumes(vm))
+    if (volumeSizeSchema.safeParse(sizeMib).success)
+      applyVolumeGrow(tx, { type: 'volumeGrow', uid: volume.uid, sizeMib });
 }

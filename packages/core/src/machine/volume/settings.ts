@@ -99,22 +99,27 @@ function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: 
   return undefined;
 }
 
+/** Why a volume cannot get this larger size. Undefined if it can. */
+export function growRefusal(state: ClusterState, found: OwnedVolume, sizeMib: number): Verdict | undefined {
+  const { uid, name } = found.volume;
+  const size = formatSizeMib(sizeMib);
+  const problem = growProblem(state, found, sizeMib);
+  if (problem !== undefined) return no(ERROR_CODES.refused, `volume ${name} cannot get ${size}: ${problem}`, { uid });
+  return changeQuotaRefusal(state, found, { sizeMib }, `get ${size} for ${name}`);
+}
+
 /** `volumeGrow`. The VM's spec keeps the size at creation, because a change there would rebuild and restart the VM. */
 export function applyVolumeGrow(tx: Transaction, { uid, sizeMib }: VolumeCommand<'volumeGrow'>): Verdict {
   const found = volumeOf(tx.state, uid);
   if (found === undefined) return unknownVolume(uid);
   const { volume } = found;
   if (sizeMib === volume.sizeMib) return unchanged();
-  const size = formatSizeMib(sizeMib);
-  const problem = growProblem(tx.state, found, sizeMib);
-  if (problem !== undefined)
-    return no(ERROR_CODES.refused, `volume ${volume.name} cannot get ${size}: ${problem}`, { uid });
-  const exceeded = changeQuotaRefusal(tx.state, found, { sizeMib }, `get ${size} for ${volume.name}`);
-  if (exceeded !== undefined) return exceeded;
+  const refusal = growRefusal(tx.state, found, sizeMib);
+  if (refusal !== undefined) return refusal;
   putChanges(tx, found, { sizeMib, growing: true });
   const mirror = tx.state.table('mirror').get(volume.mirror?.name);
   if (mirror !== undefined) tx.put({ ...mirror, sizeMib });
-  const message = `${volume.name} grows from ${formatSizeMib(volume.sizeMib)} to ${size}`;
+  const message = `${volume.name} grows from ${formatSizeMib(volume.sizeMib)} to ${formatSizeMib(sizeMib)}`;
   tx.event({ kind: 'volume', name: uid }, 'Growing', message);
   return done();
 }

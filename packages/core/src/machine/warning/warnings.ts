@@ -45,7 +45,7 @@ import { effectiveStatus } from '../vm/effective.ts';
 import { maintenanceProblems } from './backup-maintenance.ts';
 import { comparisonProblems } from './comparisons.ts';
 import { copiesOf } from './copies.ts';
-import { fullShareProblem, unprotectedProblem } from './data-places.ts';
+import { fullShareProblem, notGrownProblem, unprotectedProblem } from './data-places.ts';
 import { deployProblems } from './deploys.ts';
 import { certificateExpiries, keyExpiries } from './expiries.ts';
 import { followProblems } from './follows.ts';
@@ -393,6 +393,8 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   if (gaps !== undefined) found.push(warning(vm, 'gaps', 'BackupPartial', gaps));
   const full = fullShareProblem(vm);
   if (full !== undefined) found.push(warning(vm, 'share', 'ShareFull', full));
+  const small = notGrownProblem(state, vm);
+  if (small !== undefined) found.push(warning(vm, 'size', 'DiskNotGrown', small));
   const unprotected = unprotectedProblem(vm);
   if (unprotected !== undefined) found.push(warning(vm, 'data', 'DataUnprotected', unprotected));
   const collision = collisionProblem(state, vm);

@@ -64,6 +64,11 @@ export function placeAdvice(vm: VmData & Named, place: DataPlace): string {
     : `change it in the configuration, or, if the other hosts have the same data, run ${sharing}`;
 }
 
+/** Says how a guest grows the file system of an image itself. */
+export function autoResizeText({ mountPoint }: DataPlace): string {
+  return `add \`fileSystems.${JSON.stringify(mountPoint)}.autoResize = true;\` to its configuration`;
+}
+
 /** Says why `volume adopt` leaves these shares as they are, and how to take them. */
 export function unnamedSharesText({ name }: Named, shares: readonly DataPlace[]): string {
   const paths = shares.map(({ path }) => pastedWord(path)).join(' ');

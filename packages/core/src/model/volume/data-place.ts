@@ -18,6 +18,9 @@ export const placePathSchema = z
 /** A path in a VM's directory. No part of it begins with a dot, so it cannot lead outside. */
 export const innerPathSchema = placePathSchema.regex(/^[^./][^/]*(?:\/[^./][^/]*)*$/);
 
+/** Maximum length of the reason why an image has not grown. */
+export const NOT_GROWN_MAX = 512;
+
 const labelSchema = placePathSchema.optional();
 
 /** One place with data, as the evaluation of a guest has found it. */
@@ -47,6 +50,12 @@ export const dataPlaceSchema = z.strictObject({
   isOccupied: z.literal(true).optional(),
   /** Set if the path is on a network file system, so that other hosts may have the same data there. */
   isRemote: since(9, 'omit', z.literal(true).optional()),
+  /** The size of an image that the runner creates with `mkfsExtraArgs`, and that therefore has no `sizeMib`. */
+  customSizeMib: since(9, 'omit', z.int().min(1).optional()),
+  /** Set if the mount point of an image has NixOS's `autoResize`. */
+  isResizedByGuest: since(9, 'omit', z.literal(true).optional()),
+  /** Why the last start has left an image or its file system too small, as text that follows the image's name. */
+  notGrown: since(9, 'omit', z.string().max(NOT_GROWN_MAX).optional()),
 });
 export type DataPlace = z.infer<typeof dataPlaceSchema>;
 
@@ -67,6 +76,11 @@ export const declarationSchema = z.strictObject({
 });
 /** The place that a volume serves. */
 export type Declaration = z.infer<typeof declarationSchema>;
+
+/** The size that the configuration declares for an image. Undefined without `autoCreate`, where it means nothing. */
+export function wantedMib({ sizeMib, customSizeMib }: DataPlace): number | undefined {
+  return sizeMib ?? customSizeMib;
+}
 
 /** Whether a place is an image or a share, so that its path names a file. */
 export function isOnDisk({ type }: DataPlace): boolean {

@@ -57,6 +57,7 @@ export const WARNING_CODES = {
   ForeignRunner: 'warning',
   ShareFull: 'warning',
   DataUnprotected: 'warning',
+  DiskNotGrown: 'warning',
   Collides: 'warning',
   KeysPending: 'warning',
   StopIgnored: 'warning',

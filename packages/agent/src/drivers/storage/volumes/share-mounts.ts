@@ -12,6 +12,7 @@ import { exists, unlessGone, unlessMissing } from '../../../base/files.ts';
 import { inlineScript } from '../../../base/inline-script.ts';
 import { listMounts, type Mount } from '../../../base/mounts.ts';
 import type { Layout } from '../../microvm/layout.ts';
+import { readSuperblock } from './superblock.ts';
 
 const SCRIPT = inlineScript(new URL('./share.sh', import.meta.url));
 /** Time limit in ms of a copy. */
@@ -131,15 +132,11 @@ export async function isNearlyFull(image: string): Promise<boolean> {
   return found !== undefined && Math.min(found.bavail / found.blocks, found.ffree / found.files) < FREE_PART_MIN;
 }
 
-/** Whether the file system in an image is smaller than `bytes`. The kernel's ext4 documentation has the superblock's fields. */
+/** Whether the file system in the image of a share is smaller than `bytes`. */
 export async function mustGrow(image: string, bytes: number): Promise<boolean> {
   await using file = await open(image, 'r');
-  const { buffer } = await file.read(Buffer.alloc(1024), 0, 1024, 1024);
-  // The superblock has the number of blocks at 0x4 and 0x150 (low and high half), and the exponent of the block size at
-  // 0x18.
-  const blocks = buffer.readUInt32LE(0x4) + buffer.readUInt32LE(0x150) * 2 ** 32;
   // Allow 16 MiB less, because ext4 leaves out a last group of blocks that is too small for its own tables.
-  return blocks * 2 ** (10 + buffer.readUInt32LE(0x18)) + 16 * 2 ** 20 < bytes;
+  return ((await readSuperblock(file))?.bytes ?? 0) + 16 * 2 ** 20 < bytes;
 }
 
 /** Writes what the host has cached of a mounted share to its image. */

@@ -12,6 +12,7 @@ import { chmod, realpath } from '../../../../base/disk.ts';
 import { commandPath, exec, type RunOptions, type RunResult } from '../../../../base/exec.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
 import { exists, unlessMissing } from '../../../../base/files.ts';
+import type { Owner } from '../../../../base/owner.ts';
 import { printable } from './refusals.ts';
 
 /** Where the program finds its files. */
@@ -30,6 +31,8 @@ const START_MS = 60_000;
 /** The package that contains a program, for the advice when it is missing. */
 const PACKAGES: Readonly<Record<string, string>> = {
   bwrap: 'bubblewrap',
+  e2fsck: 'e2fsprogs',
+  resize2fs: 'e2fsprogs',
   prlimit: 'util-linux',
   setpriv: 'util-linux',
   'qemu-img': 'qemu-utils',
@@ -72,44 +75,65 @@ async function filesOf(program: string): Promise<string[]> {
   return [program, ...stdout.split(/\s+/).filter(isAbsolute)];
 }
 
+/** What a sandbox has beside its program. */
+interface Contents {
+  /** Arguments of bubblewrap that add files and variables. */
+  readonly setup: readonly string[];
+  readonly fileBytesMax: number;
+  /** Whom the program runs as, if n3xd is root. It has no capabilities, whoever that is. */
+  readonly user: Owner;
+}
+
 /** The command that starts a program in the sandbox, without the program's arguments. */
-async function sandboxCommand(name: string, { reads, writes }: Confinement, isRoot: boolean): Promise<Command> {
+async function sandboxCommand(name: string, { setup, fileBytesMax, user }: Contents): Promise<Command> {
+  const isRoot = process.getuid?.() === 0;
   const program = await findProgram(name);
   const setpriv = await findProgram('setpriv');
   const files = new Set([...(await filesOf(program)), ...(isRoot ? await filesOf(setpriv) : [])]);
   // The folders that bubblewrap makes by itself may be closed to other users.
   const folders = new Set([...files].map((file) => resolve(file, '..')));
-  const limits = [`--as=${MEMORY_BYTES}`, `--fsize=${writes?.bytes ?? 0}`, '--core=0'];
-  const dropRootArgs = [
-    ...['--cap-drop', 'ALL', '--cap-add', 'CAP_SETUID', '--cap-add', 'CAP_SETGID', '--'],
-    ...[setpriv, `--reuid=${SANDBOX_UID}`, `--regid=${SANDBOX_UID}`, '--clear-groups', '--inh-caps=-setuid,-setgid'],
+  const limits = [`--as=${MEMORY_BYTES}`, `--fsize=${fileBytesMax}`, '--core=0'];
+  const changeUserArgs = [
+    ...['--cap-add', 'CAP_SETUID', '--cap-add', 'CAP_SETGID', '--'],
+    ...[setpriv, `--reuid=${user.uid}`, `--regid=${user.gid}`, '--clear-groups', '--inh-caps=-setuid,-setgid'],
   ];
   return [
     await findProgram('prlimit'),
     ...limits,
-    ...(isRoot ? [`--nproc=${TASKS_MAX}`] : []),
+    // This limit counts all tasks of a user, so it fits only one who has no others.
+    ...(isRoot && user.uid === SANDBOX_UID ? [`--nproc=${TASKS_MAX}`] : []),
     await findProgram('bwrap'),
     ...['--unshare-net', '--unshare-pid', '--unshare-ipc', '--unshare-uts', '--die-with-parent'],
     // Otherwise glibc reserves 64 MiB of the address space for each thread.
     ...['--clearenv', '--setenv', 'MALLOC_ARENA_MAX', '1'],
     ...['/etc', ...folders].flatMap((folder) => ['--dir', folder]),
     ...['/etc/ld.so.cache', ...files].flatMap((file) => ['--ro-bind-try', file, file]),
-    ...['--ro-bind', resolve(reads), INPUT],
-    ...(writes === undefined ? [] : ['--bind', resolve(writes.path), OUTPUT]),
+    ...setup,
     ...['--remount-ro', '/', '--chdir', '/'],
-    ...(isRoot ? dropRootArgs : ['--unshare-user']),
+    ...(isRoot ? ['--cap-drop', 'ALL', ...(user.uid === 0 ? [] : changeUserArgs)] : ['--unshare-user']),
     '--',
     program,
   ];
 }
 
+/** Whether sandboxes must be started through systemd. */
+async function needsService(): Promise<boolean> {
+  return process.getuid?.() === 0 && (await exists('/run/systemd/system'));
+}
+
 /** Wraps a command so that it runs as a transient systemd service. */
 function asService(command: Command): Command {
-  const settings = [`MemoryMax=${MEMORY_BYTES}`, 'Nice=19', 'OOMScoreAdjust=1000', 'KillSignal=SIGKILL'];
+  const settings = [
+    `MemoryMax=${MEMORY_BYTES}`,
+    `TasksMax=${TASKS_MAX}`,
+    'Nice=19',
+    'OOMScoreAdjust=1000',
+    'KillSignal=SIGKILL',
+  ];
   return [
     'systemd-run',
     ...['--quiet', '--collect', '--no-ask-password', '--wait', '--pipe'],
-    ...[`--unit=n3x-convert-${randomUUID()}`, '--description=n3x: conversion of an image'],
+    ...[`--unit=n3x-convert-${randomUUID()}`, '--description=n3x: work on an image'],
     // For other types, an end by SIGTERM counts as success.
     '--service-type=oneshot',
     ...settings.map((setting) => `--property=${setting}`),
@@ -131,9 +155,12 @@ export function complaint({ stderr, spawnError, signal, code }: RunResult): stri
  */
 export async function runConfined([name, ...args]: Command, confinement: Confinement): Promise<RunResult> {
   const { reads, writes, signal, ...options } = confinement;
-  const isRoot = process.getuid?.() === 0;
-  const isService = isRoot && (await exists('/run/systemd/system'));
-  const prefix = await sandboxCommand(name, confinement, isRoot);
+  const isService = await needsService();
+  const prefix = await sandboxCommand(name, {
+    setup: ['--ro-bind', resolve(reads), INPUT, ...(writes ? ['--bind', resolve(writes.path), OUTPUT] : [])],
+    fileBytesMax: writes?.bytes ?? 0,
+    user: { uid: SANDBOX_UID, gid: SANDBOX_UID },
+  });
   const run = async (words: readonly string[], runOptions: RunOptions) => {
     const command: Command = [...prefix, ...words];
     const lowPriority = { isBackground: true, isExpendable: true };
@@ -166,4 +193,28 @@ export async function runConfined([name, ...args]: Command, confinement: Confine
     throw new DriverFailure('ConversionFailed', text, true);
   }
   return result;
+}
+
+/** The disk of a guest that does not run. */
+export interface GuestDisk {
+  readonly path: string;
+  readonly bytes: number;
+  readonly isDevice: boolean;
+  /** The user of its hypervisor. */
+  readonly user: Owner;
+}
+
+/**
+ * Runs a program from `PATH` in the sandbox, with a guest's disk at {@link OUTPUT}. The program has the user of the
+ * hypervisor, so that the disk keeps its permissions. Rejects only when a program is missing.
+ */
+export async function runOnDisk(
+  [name, ...args]: Command,
+  { path, bytes, isDevice, user }: GuestDisk,
+  { environment, timeoutMs }: { readonly environment: Readonly<Record<string, string>>; readonly timeoutMs: number },
+): Promise<RunResult> {
+  const variables = Object.entries(environment).flatMap((entry) => ['--setenv', ...entry]);
+  const setup = [...variables, isDevice ? '--dev-bind' : '--bind', path, OUTPUT];
+  const command: Command = [...(await sandboxCommand(name, { setup, fileBytesMax: bytes, user })), ...args];
+  return await exec((await needsService()) ? asService(command) : command, { timeoutMs, stdin: 'open' });
 }
