@@ -91,6 +91,11 @@ export default {
       ['api', 'base', 'model', 'machine', 'scheduler', 'control'],
       'A forecast runs the controllers on a copy of the state.',
     ),
+    layer(
+      'gaps',
+      ['api', 'base', 'model', 'machine', 'scheduler', 'forecast', 'guest', 'notes'],
+      'Gaps explain what the rules decide, and decide nothing.',
+    ),
     layer('api', ['base', 'model'], 'The API describes objects to clients.'),
     layer('access', ['api', 'base', 'model', 'machine'], 'access imports only api, base, model and machine'),
     layer('history', ['api', 'base', 'model'], 'history turns samples into steps, and knows no state.'),

@@ -67,6 +67,9 @@ in
   places = listPlaces microvm;
   resized = builtins.filter (path: path != null && config.fileSystems.${path}.autoResize or false) (map mountPointOf microvm.volumes);
   taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") interfaces);
+  links = map (one: { inherit (one) type mac; link = if one.type == "bridge" then one.bridge else one.macvtap.link; })
+    (builtins.filter (one: one.type == "bridge" || one.type == "macvtap") interfaces);
+  credentials = builtins.mapAttrs (_: file: builtins.unsafeDiscardStringContext (toString file)) (microvm.credentialFiles or { });
   vsockCid = microvm.vsock.cid or null;
   addresses = if builtins.any (one: one.type != "user") interfaces then staticAddresses config else [ ];
 }

@@ -4,7 +4,9 @@ import { deepEqual, doesNotMatch, equal, match, partialDeepStrictEqual, rejects 
 import { guestReader } from '@n3x/agent/nix/nix-build';
 import { LIST_PLACES } from '@n3x/core/guest/data-places';
 import { configurationPath } from '@n3x/core/guest/flake-guest';
+import { GUEST_FACTS, guestFactsSchema } from '@n3x/core/guest/guest-facts';
 import { isolatedGuest } from '@n3x/core/guest/isolation';
+import { wantedMib } from '@n3x/core/model/volume/data-place';
 import { z } from 'zod';
 import { declaredBy } from './collections.ts';
 import { MODULE_SOURCES } from './flake.ts';
@@ -145,6 +147,39 @@ async function unlistedDisks(nix: Nix): Promise<void> {
   );
 }
 
+async function surroundings(nix: Nix): Promise<void> {
+  const expression = `(${GUEST_FACTS}) (lib.nixosSystem { modules = [ microvm.nixosModules.microvm {
+    nixpkgs.hostPlatform = "x86_64-linux";
+    fileSystems."/var".autoResize = true;
+    microvm.credentialFiles.AGE_KEY = "/run/secrets/age";
+    microvm.volumes = [
+      { image = "var.img"; mountPoint = "/var"; size = 64; }
+      { image = "srv.img"; mountPoint = "/srv"; size = 32; mkfsExtraArgs = [ "-m0" ]; }
+      { image = "raw.img"; mountPoint = null; autoCreate = false; }
+    ];
+    microvm.interfaces = [
+      { type = "macvtap"; id = "lan"; mac = "02:00:00:00:00:01"; macvtap = { link = "eno1"; mode = "bridge"; }; }
+      { type = "bridge"; id = "dmz"; mac = "02:00:00:00:00:02"; bridge = "br0"; }
+    ];
+  } ]; }).config`;
+  const { guest, places = [] } = guestFactsSchema.parse(await nix.evaluate(expression));
+  deepEqual(guest, {
+    credentials: [{ name: 'AGE_KEY', path: '/run/secrets/age' }],
+    links: [
+      { type: 'macvtap', link: 'eno1', mac: '02:00:00:00:00:01' },
+      { type: 'bridge', link: 'br0', mac: '02:00:00:00:00:02' },
+    ],
+  });
+  deepEqual(
+    places.map((one) => [wantedMib(one), one.isResizedByGuest]),
+    [
+      [64, true],
+      [32, undefined],
+      [undefined, undefined],
+    ],
+  );
+}
+
 const ISOLATION = isolatedGuest({
   allocation: { cid: 1234, macs: [], interfaceNames: [], hostPorts: [] },
   volumes: [
@@ -208,6 +243,7 @@ export function microvmVmsItems(): Item[] {
     { name: 'microvm-vms/declarations', sources: SOURCES, run: declarations },
     { name: 'microvm-vms/hand-over', sources: [...SOURCES, ...MODULE_SOURCES], run: handOver },
     { name: 'microvm-vms/other-starters', sources: [...SOURCES, ...MODULE_SOURCES], run: otherStarters },
+    { name: 'microvm-vms/surroundings', sources: SOURCES, text: GUEST_FACTS, run: surroundings },
     { name: 'microvm-vms/unlisted-disks', sources: SOURCES, text: LIST_PLACES, run: unlistedDisks },
   ];
 }

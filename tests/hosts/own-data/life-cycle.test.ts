@@ -36,7 +36,10 @@ await t.test('n3x restarts it with its data', async (t) => {
 });
 
 await t.test('its data keeps it on its host, until that is in volumes', async (t) => {
-  t.match(await ctl(n1, 'vm show wiki'), /Image var.img.*only on n1.*volume adopt wiki.*\n.*Share persist.*only on n1/);
+  t.match(
+    await ctl(n1, 'vm show wiki'),
+    /Image var.img.*only on n1.*\n.*Share persist.*only on n1.*\nAdvice.*volume adopt wiki var.img persist/,
+  );
   t.match(await n1.ctl(['vm', 'migrate', 'wiki', '--to', 'n2']), { code: 7, stderr: /volume adopt wiki/ });
   const inode = await sh(n1, `stat -c %i ${DIRECTORY}/var.img`);
   await ctl(n1, 'volume adopt wiki var.img persist --size 512M');

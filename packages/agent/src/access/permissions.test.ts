@@ -4,6 +4,7 @@ import { request } from 'node:http';
 import { actionName } from '@n3x/core/access/actions';
 import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
+import { TIMEOUT_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import { grantSchema, ROLE_NAMES } from '@n3x/core/model/user/role';
 import t from 'tap';
@@ -44,7 +45,8 @@ t.test('the table in the docs is true', async (t) => {
       const path = WEAKEST[route.path] ?? usual;
       const { method, answer } = route;
       const upgrade = answer.type === 'upgrade' ? { connection: 'upgrade', upgrade: answer.protocol } : {};
-      const headers = { 'content-type': 'application/json', ...caller.headers, ...upgrade };
+      // A slow route would wait minutes for what this host never does.
+      const headers = { 'content-type': 'application/json', [TIMEOUT_HEADER]: '2000', ...caller.headers, ...upgrade };
       const sent = request({ socketPath: lab.remote, method, path, headers, agent: false }, (got) => {
         const status = got.statusCode ?? 0;
         got.destroy();

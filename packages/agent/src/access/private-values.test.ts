@@ -59,7 +59,7 @@ const ROWS: Readonly<Record<string, string>> = {
     getSecret getSnapshot getSupportPart getUsage getUser getVersion getVmAnnotations getVmExport getVmGuest
     getVmUsage getVmUsageHistory getVolume grantRole growVolume handOver importVm initCluster inviteSelf inviteUser
     joinCluster leaveCluster listBackupFiles listBackupJobs listBackupSchedules listBackupTargets listBackups
-    listChannels listDevices listFollows listFound listGenerations listHostDevices listHosts listImages listKeys
+    listChannels listDevices listFollows listFound listGaps listGenerations listHostDevices listHosts listImages listKeys
     listLinkProfiles listLocks listNetworks listOrphans listPolicies listPools listRoles listSecrets listSnapshots
     listTokens listUsers listVolumes login logout mapDevice moveVolume openImageUpload openVmImport openVmScreen
     openVmTunnel pauseFollow pauseRollout placeVm planRebalance planSet planVm powerOffHost pruneBackupTarget

@@ -3,13 +3,15 @@
  * the guest's own configuration keeps data), and says how each is protected.
  */
 
+import type { Gap } from '@n3x/core/api/gap-routes';
 import type { VmView } from '@n3x/core/api/schemas';
+import { dataGaps } from '@n3x/core/gaps/data';
 import { newestReplica } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
-import { placeAdvice, volumeObstacle } from '@n3x/core/model/volume/data-place-text';
+import { volumeObstacle } from '@n3x/core/model/volume/data-place-text';
 import { declaredVolumes, placesOf, serves, storageOf, unusedVolumes } from '@n3x/core/model/volume/vm-data';
 import type { VmVolume } from '@n3x/core/model/volume/volume';
 
@@ -33,11 +35,20 @@ function protectionText(state: ClusterState, vm: Vm, place: DataPlace): string {
   if (vm.spec.disposable === true) return 'disposable: the guest starts without it on another host';
   const obstacle = place.type === 'unknown' ? 'is unknown' : volumeObstacle(place, placesOf(vm));
   const why = obstacle === undefined ? '' : `, because it ${obstacle}`;
-  return `only on ${vm.home?.host ?? 'its host'}, with no backup, move or failover${why}: ${placeAdvice(vm, place)}`;
+  return `only on ${vm.home?.host ?? 'its host'}, with no backup, move or failover${why}`;
 }
 
-/** The field `data` of a VM's view; nothing for a VM without such places. */
-export function dataView(state: ClusterState, vm: Vm): Pick<VmView, 'data'> {
+function adviceText({ message, nix, commands = [], advice }: Gap): string {
+  const steps = [
+    ...commands.map((one) => `Run \`${one}\`.`),
+    nix && `In ${nix.where}, set \`${nix.lines.join(' ')}\``,
+    advice,
+  ];
+  return `${message}. ${steps.filter(Boolean).join(' ')}`;
+}
+
+/** The fields `data` and `dataAdvice` of a VM's view; nothing for a VM without such places. */
+export function dataView(state: ClusterState, vm: Vm): Pick<VmView, 'data' | 'dataAdvice'> {
   const { dataPlaces } = vm;
   if (dataPlaces === undefined) return {};
   const used = dataPlaces.map((place) => ({
@@ -52,5 +63,8 @@ export function dataView(state: ClusterState, vm: Vm): Pick<VmView, 'data'> {
     title: `Unused ${volume.declared?.path}`,
     message: volumeText(state, vm, volume),
   }));
-  return { data: [...used, ...unused] };
+  const dataAdvice = dataGaps(state, vm)
+    .filter(({ lacks }) => lacks.includes('moves'))
+    .map(adviceText);
+  return { data: [...used, ...unused], ...(dataAdvice.length > 0 && { dataAdvice }) };
 }

@@ -17,17 +17,20 @@ function widthOf(text: string): number {
   return /^[ -~]*$/.test(text) ? text.length : stringWidth(text);
 }
 
-/** Pads every cell to the width of its column on a terminal. Linear in the number of cells. */
-function render(rows: readonly (readonly string[])[]): string {
+/**
+ * Pads every cell to the width of its column on a terminal. A cell beyond `widthMax` does not widen its column. Linear in
+ * the number of cells.
+ */
+function render(rows: readonly (readonly string[])[], widthMax = Number.POSITIVE_INFINITY): string {
   const widths: number[] = [];
   const measured = rows.map((row) => row.map((text) => ({ text, width: widthOf(text) })));
   for (const row of measured) {
     row.forEach(({ width }, column) => {
-      widths[column] = Math.max(widths[column] ?? 0, width);
+      widths[column] = Math.max(widths[column] ?? 0, width > widthMax ? 0 : width);
     });
   }
   const pad = ({ text, width }: { text: string; width: number }, column: number): string =>
-    text + ' '.repeat((widths[column] ?? width) - width);
+    text + ' '.repeat(Math.max(0, (widths[column] ?? width) - width));
   return measured.map((row) => `${row.map(pad).join(GAP).trimEnd()}\n`).join('');
 }
 
@@ -37,8 +40,11 @@ export function renderTable<T>(columns: readonly Column<T>[], rows: readonly T[]
   return render([shown.map((column) => column.head), ...rows.map((row) => shown.map((column) => column.cell(row)))]);
 }
 
-/** Names and values, one a line; those without a value are left out. */
-export function renderFields(fields: readonly (readonly [name: string, value: string | undefined])[]): string {
+/** Names and values, one a line; those without a value are left out. A name beyond `nameMax` moves only its own value. */
+export function renderFields(
+  fields: readonly (readonly [name: string, value: string | undefined])[],
+  nameMax?: number,
+): string {
   const rows = fields.flatMap(([name, value]) => (value === undefined || value === '' ? [] : [[`${name}:`, value]]));
-  return rows.length === 0 ? '' : render(rows);
+  return rows.length === 0 ? '' : render(rows, nameMax);
 }

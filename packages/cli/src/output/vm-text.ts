@@ -23,7 +23,7 @@ import { reportFields } from '../sdk/texts/guest-report-text.ts';
 import { filesText, sourceText } from '../sdk/texts/guest-text.ts';
 import { hardwareFields, machineFields } from '../sdk/texts/machine-text.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
-import { cpuText, moveFields } from '../sdk/texts/move-text.ts';
+import { cpuText, liveMigrationText, moveFields } from '../sdk/texts/move-text.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import { standbyText } from '../sdk/texts/standby-text.ts';
 import type { Paint, Tone } from '../terminal/terminal.ts';
@@ -60,6 +60,8 @@ export const PHASE_TONES: Readonly<Record<VmView['phase'], Tone>> = {
 
 /** Maximum length of a reason in the table. `vm show` and `-o wide` show all of it. */
 const REASON_WIDTH = 72;
+/** The names in `vm show` that are aligned. Longer ones have a path. */
+const NAME_WIDTH = 20;
 /** The limit with `-o wide`, which is longer than any reason. */
 const WIDE_REASON_WIDTH = 2048;
 
@@ -223,16 +225,31 @@ function inlineFields(vm: ShownVm, wide: boolean): (readonly [string, string])[]
   ];
 }
 
-/** One field for each network interface. For a VM from a user's flake, one field for each allocated address instead. */
+/** The interfaces, static addresses and credentials that a guest's own configuration declares. */
+function configuredFields({ status: { evaluated } }: VmView): (readonly [string, string])[] {
+  const { taps = [], macs = [], guest } = evaluated ?? {};
+  const { links = [], addresses = [], credentials = [] } = guest ?? {};
+  const otherMacs = macs.filter((one) => ![...taps, ...links].some(({ mac }) => mac.toLowerCase() === one));
+  const fields: (readonly [string, string])[] = [
+    ...taps.map(({ name, mac }) => ['Tap', `${name} with ${mac}`] as const),
+    ...links.map(
+      ({ type, link, mac }) => [type === 'bridge' ? 'Bridge' : 'Macvtap', `on ${link} with ${mac}`] as const,
+    ),
+    ['MACs', otherMacs.join(', ')],
+    ['Addresses', addresses.join(', ')],
+    ...credentials.map(({ name, path }) => ['Credential', `${name} from ${path}`] as const),
+  ];
+  return fields.map(([name, text]) => [name, printable(text)]);
+}
+
+/** One field for each network interface. For a VM from a user's flake, what that declares, and each allocated address. */
 function interfaceFields(vm: VmView): (readonly [string, string])[] {
   const addresses = (allocated: AllocatedAddress) =>
     addressTexts(vm, [allocated]).join(', ') || 'no address from DHCP yet';
   const { source } = vm.spec;
   if (source.kind === 'flake') {
-    return (vm.allocation.addresses ?? []).map((allocated): readonly [string, string] => [
-      `Network ${allocated.network}`,
-      addresses(allocated),
-    ]);
+    const networks = (vm.allocation.addresses ?? []).map((one) => [`Network ${one.network}`, addresses(one)] as const);
+    return [...configuredFields(vm), ...networks];
   }
   return vm.allocation.macs.map((mac, position): readonly [string, string] => {
     const declared = source.interfaces[position];
@@ -311,70 +328,82 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolea
   const { status, spec } = vm;
   const ifWide = (text: string | undefined, showAnyway = false) => (wide || showAnyway ? text : undefined);
   const size = resources(vm);
-  return renderFields([
-    ['Name', vm.name],
-    ['Project', vm.project === DEFAULT_PROJECT ? undefined : vm.project],
-    ['Phase', `${paint(PHASE_TONES[vm.phase], vm.phase)} for ${formatAge(status.sinceMs, nowMs)}`],
-    ['Reason', reasonText(status)],
-    ['Failed units', failedUnitsNow(status).join(', ') || undefined],
-    ['Power', ifWide(vm.power, vm.power !== vm.phase)],
-    ...(vm.activities ?? []).map(({ message, wayOut }) => ['Busy', printable(`it ${message}: ${wayOut}`)] as const),
-    ['Protected', vm.protected && `against deletion, until \`n3xctl vm unprotect ${vm.name}\``],
-    ...(vm.waiting ?? []).map((line) => ['Pending', printable(line)] as const),
-    ['Clone of', vm.clonedFrom?.name],
-    ['Former name', vm.renamed?.from],
-    ['Host', vm.hostName === null ? 'none' : hostText(vm)],
-    ...moveFields(vm).map(([name, text]) => [name, text && printable(text)] as const),
-    ['Epoch', ifWide(vm.assignment?.epoch.toString())],
-    ['Source', sourceText(vm.spec.source)],
-    ['Vcpu', String(size.vcpu)],
-    ['CPU model', cpuText(vm)],
-    ['Memory', formatMemory(size.memoryMib)],
-    ...inlineFields(vm, wide),
-    ...(vm.data ?? []).map(({ title, message }) => [printable(title), printable(message)] as const),
-    ...interfaceFields(vm),
-    ['Shape', shapeText(vm.shape)],
-    ['Ports', portsText(vm)],
-    ['Host access', spec.hostAccess && 'it may use the network as its host'],
-    ...(wide ? vsockRows(vm) : []),
-    ...(vm.guest ? reportFields(vm.guest, wide) : []),
-    ...lifecycleFields(vm, wide),
-    ['Failover', failoverText(vm)],
-    ['Standby', vm.standby && paint(vm.standby.warning === null ? 'good' : 'bad', printable(standbyText(vm.standby)))],
-    ['Max loss', spec.maxLossSeconds === undefined ? undefined : exactSpan(spec.maxLossSeconds)],
-    ...copyFields(vm, paint, nowMs),
-    ...dataFields(vm, paint, nowMs, wide),
-    ...backupFields(vm, paint, nowMs),
-    ['Only on', spec.placement.host],
-    ['Requires', labelsText(spec.placement.requireLabels)],
-    ...placementFields(spec),
-    ['Secrets', spec.secrets?.join(', ')],
-    ['Devices', claimedDevices(spec).join(', ')],
+  return renderFields(
     [
-      'Shares',
-      printable(
-        sharesOf(spec)
-          .map(({ name, mountPoint }) => `${name}:${mountPoint}`)
-          .join(', '),
-      ),
+      ['Name', vm.name],
+      ['Project', vm.project === DEFAULT_PROJECT ? undefined : vm.project],
+      ['Phase', `${paint(PHASE_TONES[vm.phase], vm.phase)} for ${formatAge(status.sinceMs, nowMs)}`],
+      ['Reason', reasonText(status)],
+      ['Failed units', failedUnitsNow(status).join(', ') || undefined],
+      ['Power', ifWide(vm.power, vm.power !== vm.phase)],
+      ...(vm.activities ?? []).map(({ message, wayOut }) => ['Busy', printable(`it ${message}: ${wayOut}`)] as const),
+      ['Protected', vm.protected && `against deletion, until \`n3xctl vm unprotect ${vm.name}\``],
+      ...(vm.waiting ?? []).map((line) => ['Pending', printable(line)] as const),
+      ['Clone of', vm.clonedFrom?.name],
+      ['Former name', vm.renamed?.from],
+      ['Host', vm.hostName === null ? 'none' : hostText(vm)],
+      ...moveFields(vm).map(([name, text]) => [name, text && printable(text)] as const),
+      ['Epoch', ifWide(vm.assignment?.epoch.toString())],
+      ['Source', sourceText(vm.spec.source)],
+      ['Outdated', vm.outdated && `${vm.outdated}: see \`n3xctl vm gaps ${vm.name}\``],
+      ['Vcpu', String(size.vcpu)],
+      ['CPU model', cpuText(vm)],
+      ['Memory', formatMemory(size.memoryMib)],
+      ...inlineFields(vm, wide),
+      ...(vm.data ?? []).map(({ title, message }) => [printable(title), printable(message)] as const),
+      ...(vm.dataAdvice ?? []).map((text) => ['Advice', printable(text)] as const),
+      ...interfaceFields(vm),
+      ['Shape', shapeText(vm.shape)],
+      ['Ports', portsText(vm)],
+      ['Host access', spec.hostAccess && 'it may use the network as its host'],
+      ...(wide ? vsockRows(vm) : []),
+      ...(vm.guest ? reportFields(vm.guest, wide) : []),
+      ...lifecycleFields(vm, wide),
+      [
+        'Live migration',
+        ifWide(printable(liveMigrationText(vm) ?? ''), spec.source.kind !== 'flake' || !vm.liveObstacle),
+      ],
+      ['Failover', failoverText(vm)],
+      [
+        'Standby',
+        vm.standby && paint(vm.standby.warning === null ? 'good' : 'bad', printable(standbyText(vm.standby))),
+      ],
+      ['Max loss', spec.maxLossSeconds === undefined ? undefined : exactSpan(spec.maxLossSeconds)],
+      ...copyFields(vm, paint, nowMs),
+      ...dataFields(vm, paint, nowMs, wide),
+      ...backupFields(vm, paint, nowMs),
+      ['Only on', spec.placement.host],
+      ['Requires', labelsText(spec.placement.requireLabels)],
+      ...placementFields(spec),
+      ['Secrets', spec.secrets?.join(', ')],
+      ['Devices', claimedDevices(spec).join(', ')],
+      [
+        'Shares',
+        printable(
+          sharesOf(spec)
+            .map(({ name, mountPoint }) => `${name}:${mountPoint}`)
+            .join(', '),
+        ),
+      ],
+      ['Labels', labelsText(spec.labels)],
+      ...annotationFields(vm.annotations),
+      ['PID', ifWide(status.pid?.toString())],
+      ['Runner', ifWide(status.currentRunner)],
+      ['Booted', ifWide(bootedText(status))],
+      ['Switched to', ifWide(switchedText(status))],
+      ['Warning', status.foreignRunner && `it ${foreignRunnerText(vm.name)}`],
+      ['Set', vm.memberOf === undefined ? undefined : `${vm.memberOf.set}, revision ${vm.memberOf.template}`],
+      ['Build', ifWide(buildText(vm), vm.revision?.state !== 'ready' || vm.revision.restores !== undefined)],
+      ['Restarts', ifWide(`${vm.restarts} requested, ${status.observedRestarts} done`)],
+      ['Generation', ifWide(`${vm.generation}, observed ${status.observedGeneration}`)],
+      ['Modified', ifWide(`index ${vm.modifiedIndex}`)],
+      ['Collection', vm.collection?.name],
+      ['Follow', vm.follow && followedText(vm.follow, paint)],
+      ['Created', `${formatTime(vm.createdAtMs)} (${formatAge(vm.createdAtMs, nowMs)} ago)`],
+      ['UID', ifWide(vm.uid)],
     ],
-    ['Labels', labelsText(spec.labels)],
-    ...annotationFields(vm.annotations),
-    ['PID', ifWide(status.pid?.toString())],
-    ['Runner', ifWide(status.currentRunner)],
-    ['Booted', ifWide(bootedText(status))],
-    ['Switched to', ifWide(switchedText(status))],
-    ['Warning', status.foreignRunner && `it ${foreignRunnerText(vm.name)}`],
-    ['Set', vm.memberOf === undefined ? undefined : `${vm.memberOf.set}, revision ${vm.memberOf.template}`],
-    ['Build', ifWide(buildText(vm), vm.revision?.state !== 'ready' || vm.revision.restores !== undefined)],
-    ['Restarts', ifWide(`${vm.restarts} requested, ${status.observedRestarts} done`)],
-    ['Generation', ifWide(`${vm.generation}, observed ${status.observedGeneration}`)],
-    ['Modified', ifWide(`index ${vm.modifiedIndex}`)],
-    ['Collection', vm.collection?.name],
-    ['Follow', vm.follow && followedText(vm.follow, paint)],
-    ['Created', `${formatTime(vm.createdAtMs)} (${formatAge(vm.createdAtMs, nowMs)} ago)`],
-    ['UID', ifWide(vm.uid)],
-  ]);
+    NAME_WIDTH,
+  );
 }
 
 /**

@@ -15,6 +15,7 @@ import { DEVICE_ROUTES } from './device-routes.ts';
 import { DOCTOR_ROUTES } from './doctor-routes.ts';
 import { FOLLOW_ROUTES } from './follow-routes.ts';
 import { FORECAST_ROUTES } from './forecast-routes.ts';
+import { GAP_ROUTES } from './gap-routes.ts';
 import { GUEST_ROUTES } from './guest-routes.ts';
 import { HOST_NETWORK_ROUTES } from './host-network-routes.ts';
 import { HOST_ROUTES } from './host-routes.ts';
@@ -57,6 +58,7 @@ export const ROUTES = {
   ...POWER_ROUTES,
   ...POWER_SWITCH_ROUTES,
   ...FORECAST_ROUTES,
+  ...GAP_ROUTES,
   ...HOST_SYSTEM_ROUTES,
   ...HOST_NETWORK_ROUTES,
   ...PROGRESS_ROUTES,

@@ -136,6 +136,8 @@ export const vmViewSchema = vmSchema
         }),
       )
       .optional(),
+    /** What to do about the locations that bind it to its host: one text for all that have the same way out. */
+    dataAdvice: z.array(z.string()).optional(),
     /** Set while it lacks a commit that a follow of its branch has deployed: why, in a few words. */
     outdated: z.string().optional(),
     /** Why it cannot migrate live. Empty when it can. */

@@ -1,6 +1,12 @@
 /** Reads what n3x must know of a guest from its evaluated configuration. n3xd and the NixOS module use the same function. */
 import { z } from 'zod';
-import { type Evaluated, STATIC_ADDRESSES_MAX } from '../model/vm/revision.ts';
+import {
+  credentialSchema,
+  type Evaluated,
+  HOST_NEEDS_MAX,
+  linkSchema,
+  STATIC_ADDRESSES_MAX,
+} from '../model/vm/revision.ts';
 import { LIST_PLACES, readPlaces } from './data-places.ts';
 import { STATIC_ADDRESSES } from './flake-guest.ts';
 import { COUNT_DISKS } from './runner-modules.ts';
@@ -21,6 +27,9 @@ in
   places = listPlaces microvm;
   resized = builtins.filter (path: path != null && config.fileSystems.\${path}.autoResize or false) (map mountPointOf microvm.volumes);
   taps = map (one: { name = one.id; mac = one.mac; }) (builtins.filter (one: one.type == "tap") interfaces);
+  links = map (one: { inherit (one) type mac; link = if one.type == "bridge" then one.bridge else one.macvtap.link; })
+    (builtins.filter (one: one.type == "bridge" || one.type == "macvtap") interfaces);
+  credentials = builtins.mapAttrs (_: file: builtins.unsafeDiscardStringContext (toString file)) (microvm.credentialFiles or { });
   vsockCid = microvm.vsock.cid or null;
   addresses = if builtins.any (one: one.type != "user") interfaces then staticAddresses config else [ ];
 }`;
@@ -40,6 +49,11 @@ export function addressFacts(configured: readonly string[]): Pick<Evaluated, 'gu
   return addresses.length === 0 ? {} : { guest: { addresses } };
 }
 
+/** The first values that fit a VM's record. They are only shown, so no other may fail a build. */
+function recordable<T>(schema: z.ZodType<T>, values: readonly unknown[]): T[] {
+  return values.flatMap((one) => schema.safeParse(one).data ?? []).slice(0, HOST_NEEDS_MAX);
+}
+
 /** Reads a result of {@link GUEST_FACTS}. */
 export const guestFactsSchema = z
   .object({
@@ -50,11 +64,23 @@ export const guestFactsSchema = z
     /** The mount points with `autoResize`. */
     resized: z.array(z.string()).default([]),
     taps: z.array(z.object({ name: z.string(), mac: z.string() })).default([]),
+    links: z.array(z.unknown()).default([]),
+    credentials: z.record(z.string(), z.string()).default({}),
     vsockCid: z.int().nullable(),
     addresses: z.array(z.string()),
   })
-  .transform(({ vcpu, mem, disks, places, resized, taps, vsockCid, addresses }): Evaluated => {
-    const guest = { ...(vsockCid !== null && { vsockCid }), ...addressFacts(addresses).guest };
+  .transform(({ vcpu, mem, disks, places, resized, taps, vsockCid, addresses, ...needs }): Evaluated => {
+    const links = recordable(linkSchema, needs.links);
+    const credentials = recordable(
+      credentialSchema,
+      Object.entries(needs.credentials).map(([name, path]) => ({ name, path })),
+    );
+    const guest = {
+      ...(vsockCid !== null && { vsockCid }),
+      ...addressFacts(addresses).guest,
+      ...(credentials.length > 0 && { credentials }),
+      ...(links.length > 0 && { links }),
+    };
     return {
       vcpu,
       memoryMib: mem,

@@ -43,14 +43,16 @@ function compute(state: ClusterState): CachedCoverage {
   return entry;
 }
 
-/**
- * What the death of any one host would cost. All callers share one computation. `state` must have a cluster. `isCounted`
- * chooses the VMs that count. Default: all.
- */
-export async function readCoverage(state: ClusterState, isCounted?: (vm: string) => boolean): Promise<Coverage> {
+/** The forecasts for the death of each host. All callers share one computation. `state` must have a cluster. */
+export function readDeaths(state: ClusterState): Pick<CachedCoverage, 'index' | 'atMs' | 'forecasts'> {
   const last = CACHE.get(state);
   const isRecent = state.vmCount > UNCACHED_VMS_MAX && performance.now() < (last?.untilMs ?? 0);
-  const { index, atMs, forecasts } = last && (last.index === state.index || isRecent) ? last : compute(state);
+  return last && (last.index === state.index || isRecent) ? last : compute(state);
+}
+
+/** What the death of any one host would cost. `isCounted` chooses the VMs that count. Default: all. */
+export async function readCoverage(state: ClusterState, isCounted?: (vm: string) => boolean): Promise<Coverage> {
+  const { index, atMs, forecasts } = readDeaths(state);
   const basis = { index, atMs: index === state.index ? Date.now() : atMs, stale: false };
   return coverageView(await forecasts, basis, isCounted);
 }

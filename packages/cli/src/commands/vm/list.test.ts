@@ -4,6 +4,7 @@ import { ERROR_CODES } from '@n3x/core/base/errors';
 import type { Boot } from '@n3x/core/model/vm/boot';
 import t from 'tap';
 import { parse } from 'yaml';
+import { vmDetails } from '../../output/vm-text.ts';
 import { ApiDouble, apiError } from '../../testing/api-double.ts';
 import { makeVm } from '../../testing/objects.ts';
 import { runCli } from '../../testing/run-cli.ts';
@@ -152,4 +153,24 @@ t.test('vm show fits a screen, and has a detail only while it matters', async (t
   }
   t.match(await show('unhealthy', guest), /^Healthy when:/m);
   t.match(await show('running', { ...guest, clockOffsetMs: -90_000 }), /^Guest clock: +90\.0s behind/m);
+});
+
+t.test("vm show has what a guest's configuration declares, and a long path moves no other line", async (t) => {
+  const path = '/persist/guests/wiki/images/var.img';
+  const guest = {
+    addresses: ['10.0.0.7'],
+    credentials: [{ name: 'KEY', path: '/run/agenix/wiki' }],
+    links: [{ type: 'macvtap' as const, link: 'eno1', mac: '02:00:00:00:00:08' }],
+  };
+  const taps = [{ name: 'vm-wiki', mac: '02:00:00:00:00:07' }];
+  const wiki = makeVm({
+    spec: { source: { kind: 'flake', ref: 'github:acme/vms', attribute: 'wiki' } },
+    status: { evaluated: { vcpu: 1, memoryMib: 512, taps, guest } },
+    data: [{ path, keeping: 'host', title: `Image ${path}`, message: 'only on n1' }],
+    liveObstacle: 'n3x cannot copy it',
+  });
+  const text = vmDetails(wiki, (_, words) => words, 0, false);
+  t.match(text, /^Tap: {1,16}vm-wiki with 02:00:00:00:00:07\nMacvtap: +on eno1 with 02:00:00:00:00:08\n/m);
+  t.match(text, /^Addresses: +10.0.0.7\nCredential: +KEY from \/run\/agenix\/wiki$/m);
+  t.notMatch(text, /Live migration/);
 });

@@ -91,6 +91,14 @@ A path given as a flake must exist at the same place on the host that builds the
     load: async () => (await import('./show.ts')).show,
   }).argument(...VM_OR_SET);
   add({
+    name: 'gaps',
+    description: 'show which VMs have updates, backups, moves and failover, and what closes each gap',
+    examples: ['n3xctl vm gaps', 'n3xctl vm gaps wiki'],
+    load: async () => (await import('./gaps.ts')).gaps,
+  })
+    .argument('[vm]', 'name of a VM or set (default: all of the project)')
+    .option('-A, --all-projects', 'show the VMs of all projects');
+  add({
     name: 'start',
     description: 'start VMs',
     // The start of an original stops its copy.

@@ -69,6 +69,7 @@ export const OPERATIONS = {
   cycleHost: { method: 'POST', path: '/v1/hosts/:name/power-switch/cycle' },
   getHostForecast: { method: 'GET', path: '/v1/hosts/:name/forecast' },
   getCoverage: { method: 'GET', path: '/v1/cluster/coverage' },
+  listGaps: { method: 'GET', path: '/v1/gaps' },
   listGenerations: { method: 'GET', path: '/v1/hosts/:name/generations' },
   compareSystems: { method: 'GET', path: '/v1/hosts/:name/differences' },
   getHostDrift: { method: 'GET', path: '/v1/hosts/:name/drift' },

@@ -29,15 +29,20 @@ export function cpuText({ spec, status }: VmView): string | undefined {
   return status.emulated === true ? `${spec.cpu ?? 'default'}, emulated without KVM` : spec.cpu;
 }
 
-/** The lines of `vm show`. */
-export function moveFields(vm: VmView): (readonly [string, string | undefined])[] {
-  const { liveObstacle, moveFailure, moving, status } = vm;
+/** Whether the VM can migrate live. Undefined if that is unknown, or during a move. */
+export function liveMigrationText({ liveObstacle, notLiveTo, moving, status }: VmView): string | undefined {
+  if (moving !== undefined) return undefined;
   const cpuLimit = status.bootState?.cpu === undefined ? '' : `, to hosts with the CPU model ${status.bootState.cpu}`;
-  const limit = vm.notLiveTo === undefined ? cpuLimit : `, but not to ${vm.notLiveTo}`;
-  // `liveObstacle` is empty if a live migration is possible, and absent if that is unknown.
-  const live = liveObstacle === '' ? `possible${limit}` : liveObstacle && `no, because ${liveObstacle}`;
+  const limit = notLiveTo === undefined ? cpuLimit : `, but not to ${notLiveTo}`;
+  // `liveObstacle` is empty if a live migration is possible.
+  return liveObstacle === '' ? `possible${limit}` : liveObstacle && `no, because ${liveObstacle}`;
+}
+
+/** The lines of `vm show` about its present and its last move. */
+export function moveFields(vm: VmView): (readonly [string, string | undefined])[] {
+  const { moveFailure } = vm;
   return [
-    moving === undefined ? ['Live migration', live] : ['Move', moveText(vm)],
+    ['Move', moveText(vm)],
     ['Last move', moveFailure === undefined ? arrivalText(vm) : `failed: ${moveFailure.message}`],
   ];
 }

@@ -5,7 +5,7 @@ import { claimedDevices, sharesOf } from '../../model/device/device-uses.ts';
 import { snapshotIndex } from '../../model/snapshot/snapshot.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
-import { isBelow } from '../../model/volume/data-place.ts';
+import { type DataPlace, isBelow } from '../../model/volume/data-place.ts';
 import { dataPlaceText, placeAdvice, volumeObstacle } from '../../model/volume/data-place-text.ts';
 import { isExcludedFromBackups } from '../../model/volume/protection.ts';
 import { declaredVolumes, placesOf, storageOf, unsavedPlaces } from '../../model/volume/vm-data.ts';
@@ -16,7 +16,10 @@ import { hasLabels } from './due.ts';
 /** Maximum number of gaps that a message names. */
 const NAMED_MAX = 4;
 
-interface Gap {
+/** Data that the backups of a VM lack. */
+export interface BackupGap {
+  /** Absent for a folder or device of the spec. */
+  readonly place?: DataPlace;
   readonly text: string;
   /** The value of `--backup-exclude` for it. Absent if n3x does not know the place. */
   readonly name?: string;
@@ -24,7 +27,8 @@ interface Gap {
   readonly remedy?: string;
 }
 
-function gapsOf(vm: Vm): Gap[] {
+/** The data of a VM that no backup gets, and that its user has not excluded. */
+export function backupGapsOf(vm: Vm): BackupGap[] {
   const { spec, status } = vm;
   const { backupExclude = [] } = spec;
   const isExcluded = (...names: (string | undefined)[]) =>
@@ -32,13 +36,13 @@ function gapsOf(vm: Vm): Gap[] {
   // Before its first build, a guest has no data.
   const places = status.evaluated === undefined ? [] : unsavedPlaces(vm);
   return [
-    ...places.flatMap((place): Gap | [] => {
+    ...places.flatMap((place): BackupGap | [] => {
       const { type, path, fullPath, mountPoint } = place;
       const text = dataPlaceText(place);
-      if (type === 'unknown') return { text, remedy: placeAdvice(vm, place) };
+      if (type === 'unknown') return { place, text, remedy: placeAdvice(vm, place) };
       if (isExcluded(path, fullPath, mountPoint)) return [];
       const canBeVolume = storageOf(vm, place) === 'host' && volumeObstacle(place, placesOf(vm)) === undefined;
-      return { text, name: path, ...(canBeVolume && { remedy: placeAdvice(vm, place) }) };
+      return { place, text, name: path, ...(canBeVolume && { remedy: placeAdvice(vm, place) }) };
     }),
     ...sharesOf(spec).flatMap(({ name, mountPoint }) =>
       isExcluded(name, mountPoint) ? [] : { text: `the shared folder ${name}`, name },
@@ -58,7 +62,7 @@ export function hasPartialBackup(vm: Vm): boolean {
   const hasNewerPlace = declaredVolumes(vm).some(
     (one) => one.line === undefined && createdIndexOf(one.uid) > takenIndex && !isExcludedFromBackups(one),
   );
-  return hasNewerPlace || gapsOf(vm).length > 0;
+  return hasNewerPlace || backupGapsOf(vm).length > 0;
 }
 
 function isBackedUp(state: ClusterState, vm: Vm): boolean {
@@ -71,7 +75,7 @@ function isBackedUp(state: ClusterState, vm: Vm): boolean {
 
 /** Says what the backups of a VM lack, and the ways out. Undefined if they lack nothing, or nobody wants any. */
 export function backupGapProblem(state: ClusterState, vm: Vm): string | undefined {
-  const gaps = vm.deleting ? [] : gapsOf(vm);
+  const gaps = vm.deleting ? [] : backupGapsOf(vm);
   if (gaps.length === 0 || !isBackedUp(state, vm)) return undefined;
   const names = gaps.flatMap(({ name }) => name ?? []);
   const flags = [...(vm.spec.backupExclude ?? []), ...names].map((name) => `--backup-exclude ${pastedWord(name)}`);

@@ -23,6 +23,17 @@ export type EvaluatedTap = z.infer<typeof evaluatedTapSchema>;
 
 /** Maximum number of static addresses that are recorded for a guest. */
 export const STATIC_ADDRESSES_MAX = 4;
+/** Maximum number of credentials, and of interfaces on a link of the host, that are recorded for a guest. */
+export const HOST_NEEDS_MAX = 8;
+/** A file of the host in `microvm.credentialFiles`. */
+export const credentialSchema = z.strictObject({ name: z.string().max(64), path: z.string().max(255) });
+/** An interface of a guest that needs the host's interface or bridge `link`. */
+export const linkSchema = z.strictObject({
+  type: z.enum(['macvtap', 'bridge']),
+  link: z.string().max(15),
+  mac: z.string().max(17),
+});
+
 /** Settings of a guest that a user's own flake chooses. For a generated NixOS VM, n3x chooses them. */
 export const evaluatedGuestSchema = z.strictObject({
   /** Set for an entry of a host's `microvm.vms`: the attribute that names both the host and the guest. */
@@ -30,6 +41,8 @@ export const evaluatedGuestSchema = z.strictObject({
   vsockCid: z.int().optional(),
   /** Static addresses, without their prefix lengths. */
   addresses: z.array(z.string().max(45)).max(STATIC_ADDRESSES_MAX).optional(),
+  credentials: since(9, 'omit', z.array(credentialSchema).max(HOST_NEEDS_MAX).optional()),
+  links: since(9, 'omit', z.array(linkSchema).max(HOST_NEEDS_MAX).optional()),
 });
 /** What a user's flake decides about its guest. */
 export type EvaluatedGuest = z.infer<typeof evaluatedGuestSchema>;

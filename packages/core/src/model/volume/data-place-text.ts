@@ -49,6 +49,11 @@ export function volumeObstacle(place: DataPlace, all: readonly DataPlace[]): str
   return nested && `overlaps ${dataPlaceText(nested)}`;
 }
 
+/** Whether a user could move the data of a place into the VM's directory. */
+export function canMoveIn(place: DataPlace): boolean {
+  return isOnDisk(place) && !isInVmDirectory(place) && !isBelow(place.path, '/dev');
+}
+
 /** Returns advice on what to do about a place that only the VM's host has. */
 export function placeAdvice(vm: VmData & Named, place: DataPlace): string {
   const update = `n3xctl vm update ${vm.memberOf?.set ?? vm.name}`;
@@ -58,8 +63,7 @@ export function placeAdvice(vm: VmData & Named, place: DataPlace): string {
     return `run \`n3xctl volume adopt ${vm.name}${place.type === 'share' ? ` ${pastedWord(place.path)}` : ''}\``;
   const paths = [...(vm.spec.sharedStorage ?? []), place.path].map((path) => `--shared-storage ${pastedWord(path)}`);
   const sharing = `\`${update} ${paths.join(' ')}\``;
-  const canMoveIn = isOnDisk(place) && !isInVmDirectory(place) && !isBelow(place.path, '/dev');
-  return canMoveIn && place.isRemote !== true
+  return canMoveIn(place) && place.isRemote !== true
     ? `move it into the VM's directory. Only if all hosts mount that path from one server, run ${sharing}`
     : `change it in the configuration, or, if the other hosts have the same data, run ${sharing}`;
 }

@@ -2,7 +2,7 @@
 
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import { countdownText } from '@n3x/cli/sdk/texts/failover-text';
-import { cpuText, moveFields } from '@n3x/cli/sdk/texts/move-text';
+import { cpuText, liveMigrationText, moveFields } from '@n3x/cli/sdk/texts/move-text';
 import { standbyText } from '@n3x/cli/sdk/texts/standby-text';
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -186,6 +186,7 @@ function Overview({ vm }: { vm: VmView }): View {
           Countdown: countdownText(vm),
           Standby: vm.standby && (vm.standby.warning === null ? standbyText(vm.standby) : 'no host is ready'),
           Busy: vm.activities?.map(({ message }) => `it ${message}`).join('; '),
+          'Live migration': liveMigrationText(vm),
           ...Object.fromEntries(moveFields(vm)),
           'Recent restarts': status.startedAgain,
           'Last start': status.skipped && skippedText(status.skipped),

@@ -13,7 +13,8 @@ import { objectLink } from '../../parts/objects.ts';
 export function sourceFields(vm: VmView): Record<string, View> {
   const { source } = vm.spec;
   // A field for each place where the VM has data, which says what protects it.
-  const data = Object.fromEntries((vm.data ?? []).map(({ title, message }) => [title, message]));
+  const places = Object.fromEntries((vm.data ?? []).map(({ title, message }) => [title, message]));
+  const data = { ...places, Advice: vm.dataAdvice?.join(' ') };
   if (source.kind === 'flake') return { Source: code(`${source.ref}#${source.attribute}`), ...data };
   const { boot } = source;
   const hardware = Object.fromEntries(hardwareFields(vm));

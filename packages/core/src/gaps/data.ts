@@ -1,0 +1,89 @@
+/** The gaps that come from a guest's data outside its volumes. Each costs backups, moves and failover alike. */
+import type { Ability, Gap } from '../api/gap-routes.ts';
+import { pastedWord } from '../base/shell-word.ts';
+import { nixString } from '../guest/nix-text.ts';
+import { backupGapsOf } from '../machine/backup/gaps.ts';
+import type { ClusterState } from '../machine/state/state.ts';
+import type { Vm } from '../model/vm/vm.ts';
+import type { DataPlace } from '../model/volume/data-place.ts';
+import { canMoveIn, dataPlacesText, volumeObstacle } from '../model/volume/data-place-text.ts';
+import { bindingPlaces, placesOf, storageOf } from '../model/volume/vm-data.ts';
+import { declaredAs, optionFix } from './fixes.ts';
+
+/** What can be done about a place. */
+type Kind = 'unknown' | 'adoptable' | 'outside' | 'remote' | 'shared' | 'fixed';
+
+function kindOf(vm: Vm, place: DataPlace): Kind {
+  if (place.type === 'unknown') return 'unknown';
+  if (storageOf(vm, place) === 'shared') return 'shared';
+  if (volumeObstacle(place, placesOf(vm)) === undefined) return 'adoptable';
+  if (!canMoveIn(place)) return 'fixed';
+  return place.isRemote === true ? 'remote' : 'outside';
+}
+
+/** Gives up the backups of data that cannot have any. That ends the warning, and closes no gap. */
+const ELSEWHERE = 'No option lets n3x back that up: do so by other means, and name it in `backupExclude`.';
+
+function causeOf(state: ClusterState, vm: Vm, kind: Kind, places: readonly DataPlace[]): Omit<Gap, 'lacks'> {
+  const named = dataPlacesText(places);
+  const is = places.length === 1 ? 'is' : 'are';
+  const adopt = `n3xctl volume adopt ${vm.name}`;
+  switch (kind) {
+    case 'unknown': {
+      const commands = [`n3xctl vm update ${declaredAs(state, vm).name} --rebuild`];
+      return { code: 'DataUnknown', message: 'n3x does not know its disks and shares', commands };
+    }
+    case 'adoptable': {
+      const commands = [`${adopt} ${places.map(({ path }) => pastedWord(path)).join(' ')}`];
+      const hasShare = places.some(({ type }) => type === 'share');
+      const advice = `That restarts the guest.${hasShare ? ' The host then sees the files of a share only while the guest runs.' : ''}`;
+      return { code: 'NoVolume', message: `${named} ${is} in no volume`, commands, advice };
+    }
+    case 'outside': {
+      const advice = `No option closes this. Stop the VM, move the data into its directory, and write the new path into its configuration. Once it runs with that, run \`${adopt} PATH\`.`;
+      return { code: 'DataOutside', message: `${named} ${is} outside the VM's directory`, advice };
+    }
+    case 'remote': {
+      const paths = [...(vm.spec.sharedStorage ?? []), ...places.map(({ path }) => path)];
+      const flags = paths.map((path) => `--shared-storage ${pastedWord(path)}`).join(' ');
+      const fix = optionFix(state, vm, { sharedStorage: `[ ${paths.map(nixString).join(' ')} ]` }, flags);
+      const advice = `All hosts must mount that path from one server. ${ELSEWHERE}`;
+      return { code: 'NotShared', message: `n3x does not know whether other hosts have ${named}`, ...fix, advice };
+    }
+    case 'shared':
+      return { code: 'SharedStorage', message: `${named} ${is} on shared storage`, advice: ELSEWHERE };
+    case 'fixed': {
+      const [first] = places;
+      const message = `${named} ${first && volumeObstacle(first, placesOf(vm))}`;
+      return { code: 'DataFixed', message, advice: 'Nothing closes this while its configuration has that.' };
+    }
+  }
+}
+
+/** One gap for each group of places that have the same cost and the same way out. */
+export function dataGaps(state: ClusterState, vm: Vm): Gap[] {
+  // Before its first build, a guest has no data.
+  if (vm.status.evaluated === undefined) return [];
+  const backupGaps = backupGapsOf(vm);
+  const binding = bindingPlaces(vm);
+  const found = placesOf(vm).flatMap((place) => {
+    const isUnsaved = vm.spec.disposable !== true && backupGaps.some((one) => one.place === place);
+    const lacks: Ability[] = [
+      ...(isUnsaved ? (['backups'] as const) : []),
+      ...(binding.includes(place) ? (['moves', 'failover'] as const) : []),
+    ];
+    return lacks.length === 0 ? [] : { place, lacks, kind: kindOf(vm, place) };
+  });
+  const groups = Map.groupBy(found, ({ kind, lacks, place }) => `${kind} ${lacks} ${kind === 'fixed' && place.path}`);
+  const ofPlaces = [...groups.values()].flatMap((group) => {
+    const [first] = group;
+    const places = group.map(({ place }) => place);
+    return first === undefined ? [] : { ...causeOf(state, vm, first.kind, places), lacks: first.lacks };
+  });
+  const others = backupGaps.flatMap(({ place, text }): Gap | [] =>
+    place === undefined
+      ? { code: 'HostData', lacks: ['backups'], message: `${text} is in no volume`, advice: ELSEWHERE }
+      : [],
+  );
+  return [...ofPlaces, ...others];
+}
