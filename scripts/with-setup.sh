@@ -134,6 +134,9 @@ if [ -n "$servers" ] && have apt-get; then
   have ipmitool || need 'ipmitool' ipmitool
   have ipmi_sim || need 'ipmi_sim' openipmi
   have curl || need 'curl' curl
+  # The scripts of nix/checks.
+  have python3 || need 'Python 3' python3
+  have pgrep || need 'pgrep' procps
   have openssl || need 'OpenSSL' openssl
   have rclone || have micromamba || need 'rclone' rclone
 fi

@@ -17,7 +17,7 @@
     form_cluster()
     create_vm("--failover restart")
 
-    with subtest("a host without a network ends its VM, and another host starts it"):
+    with subtest("a host without a network freezes its VM, and another host starts it"):
         lost = wait_for_vm(hosts)
         lost.block()
         retry(lambda _: running_on(others(lost)) != [])
@@ -25,6 +25,7 @@
         guest_boot(wait_for_vm(others(lost)))
         lost.unblock()
         wait_until_whole()
+        retry(lambda _: processes_on([lost]) == [])
 
     with subtest("another host starts the VM after a power cut"):
         lost = wait_for_vm(hosts)
@@ -37,9 +38,11 @@
         home = wait_for_vm(hosts)
         same(running_on(hosts), [home.name])
 
-    with subtest("the kernel resets a host whose n3xd and watchdogs stand still"):
-        home.succeed("systemctl kill --signal=STOP n3xd.service 'n3x-fence-*' 'n3x-resetter-*'")
-        home.wait_for_console_text("softdog: Initiating system reboot")
-        guest_boot(wait_for_vm(others(home)))
+    # The lab runs this script on containers, which have no kernel of their own.
+    if home.execute("systemd-detect-virt --container")[0] != 0:
+        with subtest("the kernel resets a host whose n3xd and watchdogs stand still"):
+            home.succeed("systemctl kill --signal=STOP n3xd.service 'n3x-fence-*' 'n3x-resetter-*'")
+            home.wait_for_console_text("softdog: Initiating system reboot")
+            guest_boot(wait_for_vm(others(home)))
   '';
 }

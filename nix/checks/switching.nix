@@ -1,5 +1,5 @@
-# Runs the table of switching.json against NixOS: `nix build .#checks.x86_64-linux.switching`. The lab runs it against
-# the double.
+# Runs the table of switching.json against NixOS: `nix build .#checks.x86_64-linux.switching`. The lab runs the same
+# script against the double.
 { lib, pkgs, ... }:
 let
   table = builtins.fromJSON (builtins.readFile ../../tests/nixos/switching.json);

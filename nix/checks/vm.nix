@@ -30,13 +30,13 @@
 
     with subtest("it stops and starts"):
         n1.succeed("n3xctl vm stop web --wait")
-        same(running_on(hosts), [])
+        same(processes_on(hosts), [])
         n1.succeed("n3xctl vm start web --wait")
         assert guest_boot(wait_for_vm(hosts)) != boot, "the guest did not boot again"
 
     with subtest("it is deleted"):
         n1.succeed("n3xctl vm delete web --yes --wait")
-        same(running_on(hosts), [])
+        same(processes_on(hosts), [])
         same(n1.wait_until_succeeds("n3xctl vm list --quiet"), "")
   '';
 }

@@ -35,6 +35,7 @@ if (faults.includes('no-build')) {
 }
 
 for (const [part, path] of Object.entries(parts)) link(part, path);
+for (const [one, path] of Object.entries(settings.specialisations ?? {})) link(`specialisation/${one}`, path);
 put('nixos-version', label);
 put('system', base.system);
 put('configuration-name', '');

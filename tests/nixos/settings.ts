@@ -61,6 +61,8 @@ export const settingsSchema = z.strictObject({
   etc: texts.optional(),
   /** Versions of packages that the system contains, by name. */
   packages: texts.optional(),
+  /** Store paths of systems that are built already, by their names in `specialisation`. They get no entries in the boot menu. */
+  specialisations: texts.optional(),
   /** `system.switch.inhibitors`. */
   inhibitors: texts.optional(),
   /** A system with another one cannot be switched to without a reboot: exit code 100. */

@@ -27,7 +27,12 @@ def guest_boot(host):
     return json.loads(page)["bootId"]
 
 
-def running_on(candidates):
+def processes_on(candidates, options=""):
     """A host's name for each QEMU process of the VM. n3x is not asked."""
-    search = "pgrep --full '^[^ ]*qemu-system-[^ ]* -name web '"
+    search = f"pgrep {options} --full '^[^ ]*qemu-system-[^ ]* -name web '"
     return [host.name for host in candidates for _ in host.execute(search)[1].split()]
+
+
+def running_on(candidates):
+    """The same without frozen processes, which execute no code of the guest."""
+    return processes_on(candidates, "--runstates R,S,D")

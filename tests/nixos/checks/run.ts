@@ -11,8 +11,10 @@ import type { Host } from '../../hosts/host.ts';
 import { CHECKOUT, PACKAGE } from '../../hosts/host-root.ts';
 import { Lab } from '../../hosts/lab.ts';
 import type { Settings } from '../settings.ts';
+import { SWITCHING_SYSTEMS, TABLE_FILE } from '../switching.ts';
 import { CHECKS, type CheckHost, evaluate, evaluateCheck } from './evaluate.ts';
 
+const RUNNABLE = [...CHECKS, 'switching'];
 const PATIENT = { timeoutMs: 900_000 };
 
 /** A call of a method of `Machine` in driver.py. */
@@ -93,13 +95,42 @@ async function serve(host: Host, { verb, command }: Request, boots: Map<Host, st
   }
 }
 
+/** A check as the lab runs it. */
+interface Trial {
+  readonly script: string;
+  /** The names of the hosts in the script, in the order of those of the lab. */
+  readonly names: readonly string[];
+  prepare(lab: Lab): Promise<void>;
+}
+
+function trialOf(check: string): Trial {
+  const { script, hosts } = evaluateCheck(check);
+  const prepare = async (lab: Lab) => {
+    for (const [name, wanted] of Object.entries(hosts)) await install(lab, name, wanted);
+  };
+  return { script, names: Object.keys(hosts), prepare };
+}
+
+/** The check `switching`. Its configuration needs nixpkgs, so the double makes the specialisations from the same table. */
+function switchingTrial(): Trial {
+  const script = String(
+    evaluate(`(import ${CHECKOUT}/nix/checks/switching.nix { lib = { }; pkgs = { }; }).testScript`),
+  );
+  const prepare = async (lab: Lab) => {
+    const flake = await lab.configuration('switching', { specialisations: await lab.systems('n1', SWITCHING_SYSTEMS) });
+    await lab.host('n1').must(['nixos-rebuild', 'boot', '--flake', flake], PATIENT);
+    await lab.host('n1').reboot();
+  };
+  // An evaluation copies nothing into the store.
+  return { script: script.replace(/\/nix\/store\/\w+-switching\.json/, TABLE_FILE), names: ['machine'], prepare };
+}
+
 /** Whether the script of a check passes, and no VM ran twice meanwhile. */
 async function passes(check: string): Promise<boolean> {
-  const { script, hosts } = evaluateCheck(check);
-  const names = Object.keys(hosts);
+  const { script, names, prepare } = check === 'switching' ? switchingTrial() : trialOf(check);
   const lab = await Lab.start({ hosts: names.length, nixos: true });
   try {
-    for (const [name, wanted] of Object.entries(hosts)) await install(lab, name, wanted);
+    await prepare(lab);
     const driver = join(import.meta.dirname, 'driver.py');
     const python = spawn('python3', [driver, script, ...names], { stdio: ['pipe', 'pipe', 'inherit'] });
     await once(python, 'spawn');
@@ -110,7 +141,8 @@ async function passes(check: string): Promise<boolean> {
       const request = JSON.parse(line) as Request;
       if (line !== last) console.error(`${request.host}: ${request.command || request.verb}`);
       last = line;
-      python.stdin.write(`${JSON.stringify((await serve(lab.host(request.host), request, boots)) ?? null)}\n`);
+      const host = lab.host(`n${names.indexOf(request.host) + 1}`);
+      python.stdin.write(`${JSON.stringify((await serve(host, request, boots)) ?? null)}\n`);
     }
     await ended;
     for (const violation of lab.watch.violations) console.error(violation);
@@ -120,10 +152,10 @@ async function passes(check: string): Promise<boolean> {
   }
 }
 
-const asked = process.argv.length > 2 ? process.argv.slice(2) : CHECKS;
-const unknown = asked.find((check) => !CHECKS.includes(check));
+const asked = process.argv.length > 2 ? process.argv.slice(2) : RUNNABLE;
+const unknown = asked.find((check) => !RUNNABLE.includes(check));
 if (unknown !== undefined) {
-  console.error(`the lab cannot run '${unknown}': name some of ${CHECKS.join(', ')}`);
+  console.error(`the lab cannot run '${unknown}': name some of ${RUNNABLE.join(', ')}`);
   process.exit(2);
 }
 for (const check of asked) {
