@@ -72,7 +72,7 @@ export function dataGaps(state: ClusterState, vm: Vm): Gap[] {
       ...(isUnsaved ? (['backups'] as const) : []),
       ...(binding.includes(place) ? (['moves', 'failover'] as const) : []),
     ];
-    return lacks.length === 0 ? [] : { place, lacks, kind: kindOf(vm, place) };
+    return lacks.length > 0 ? { place, lacks, kind: kindOf(vm, place) } : [];
   });
   const groups = Map.groupBy(found, ({ kind, lacks, place }) => `${kind} ${lacks} ${kind === 'fixed' && place.path}`);
   const ofPlaces = [...groups.values()].flatMap((group) => {
