@@ -417,10 +417,10 @@ const TAKE_OVER_MS = 30_000;
 
 /** The status of an adopted VM whose microVM has no marker. That is a failure only once its request has had its time. */
 function seenBeforeTakeOver({ name, status, decision }: Vm, observed: ObservedVm | undefined, wallMs: number): Seen {
-  if (observed === undefined)
-    return seenOf('failed', 'Gone', 'its files from before n3x managed it are gone from this host');
   if (status.reason === 'Adopted' && Math.abs(wallMs - (decision?.atMs ?? 0)) < TAKE_OVER_MS)
     return seenOf(status.phase, status.reason, status.message);
+  if (observed === undefined)
+    return seenOf('failed', 'Gone', 'its files from before n3x managed it are gone from this host');
   return seenOf('failed', 'NotAdopted', `this host has not taken it over yet: repeat \`n3xctl vm adopt ${name}\``);
 }
 
