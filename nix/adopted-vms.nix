@@ -18,10 +18,18 @@ let
   };
 
   servicesOf = name: {
-    "install-microvm-${name}" = {
-      enable = mkForce false;
-      wantedBy = mkForce [ ];
-    };
+    "install-microvm-${name}" =
+      if lib.elem name deployedVms then
+        {
+          # The host's own units may require it.
+          script = mkForce ":";
+          unitConfig.X-LeftToN3x = true;
+        }
+      else
+        {
+          enable = mkForce false;
+          wantedBy = mkForce [ ];
+        };
     "microvm@${name}" = lib.mkMerge [
       (keepsRunning name)
       {
@@ -29,7 +37,7 @@ let
         requiredBy = mkForce [ ];
         upheldBy = mkForce [ ];
         # Without this reference, the host's system no longer contains the guest's.
-        restartTriggers = mkForce [ ];
+        restartTriggers = lib.mkIf (!lib.elem name deployedVms) (mkForce [ ]);
         # This drop-in overrides n3xd's. With `notify`, systemd would kill a later build that sends no notification.
         serviceConfig = lib.optionalAttrs (config.microvm.vms ? ${name}) { Type = mkForce "simple"; };
       }

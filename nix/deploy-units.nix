@@ -1,10 +1,10 @@
 # The unit that hands a host's configuration to n3xd, and the guards that keep microvm.nix's units from n3x's guests. They have
 # the form of NixOS's `systemd.services`. Needs no nixpkgs.
 {
-  # Folders with `bin/n3xctl`, `bin/install` and `bin/systemctl`.
+  # Folders with `bin/n3xctl`, `bin/install` and `bin/flock`.
   n3x,
   coreutils ? "/usr",
-  systemd ? "/usr",
+  util-linux ? "/usr",
   shell ? "/bin/sh",
   # What the configuration declares.
   file,
@@ -13,22 +13,36 @@
   stateDir ? "/var/lib/microvms",
 }:
 let
-  # Every start of a microVM needs the unit microvm-set-booted@. n3xd writes both files.
-  startConditions = [
-    "|!${stateDir}/%i/n3x-only"
-    "|/run/systemd/system/microvm@%i.service.d/n3x-wants-it"
+  # Every start of a microVM needs microvm-set-booted@. A virtiofsd that started alone would keep serving an empty folder.
+  guarded = [
+    "microvm-set-booted@"
+    "microvm-virtiofsd@"
   ];
 
-  lastingGuard = builtins.toFile "n3x-guard.conf" ''
-    # From n3x. It has no effect on a microVM without the file n3x-only.
-    [Unit]
-    ${builtins.concatStringsSep "\n" (map (one: "AssertPathExists=${one}") startConditions)}
-  '';
+  # n3xd writes both files.
+  wanted = "/run/systemd/system/microvm@%i.service.d/n3x-wants-it";
+  startConditions = [
+    "|!${stateDir}/%i/n3x-only"
+    "|${wanted}"
+  ];
 
+  # The wish ends with the guest's run, also if n3xd is gone by then.
+  lastingGuard =
+    unit:
+    builtins.toFile "n3x-guard.conf" ''
+      # From n3x. It has no effect on a microVM without the file n3x-only.
+      [Unit]
+      ${builtins.concatStringsSep "\n" (map (one: "AssertPathExists=${one}") startConditions)}
+      [Service]
+      ${if unit == "microvm-set-booted@" then "ExecStopPost=-+/usr/bin/env rm -f ${wanted}" else ""}
+    '';
+
+  # Only switch-to-configuration holds this lock.
   handOver = builtins.toFile "n3x-deploy.sh" ''
-    systemctl=$1
-    shift
-    case $("$systemctl" is-system-running) in initializing | starting) exec "$@" --at-boot ;; esac
+    "$1" --shared --nonblock --conflict-exit-code 11 /run/nixos/switch-to-configuration.lock "$2" -c : 2>/dev/null
+    found=$?
+    shift 2
+    [ $found = 11 ] || exec "$@" --at-boot
     exec "$@"
   '';
 in
@@ -45,12 +59,16 @@ in
       Type = "oneshot";
       SyslogIdentifier = "n3x-deploy";
       # NixOS leaves this folder alone, so the guard also holds in generations without n3x.
-      ExecStartPre = "-${coreutils}/bin/install -C -D -m 644 ${lastingGuard} /etc/systemd/system.control/microvm-set-booted@.service.d/40-n3x.conf";
-      ExecStart = "${shell} ${handOver} ${systemd}/bin/systemctl ${n3x}/bin/n3xctl host deploy --file ${file}";
+      ExecStartPre = map (
+        unit:
+        "-${coreutils}/bin/install -C -D -m 644 ${lastingGuard unit} /etc/systemd/system.control/${unit}.service.d/40-n3x.conf"
+      ) guarded;
+      ExecStart = "${shell} ${handOver} ${util-linux}/bin/flock ${shell} ${n3x}/bin/n3xctl host deploy --file ${file}";
     };
   };
 
-  # For the section [Unit] of microvm-set-booted@.
+  # For the section [Unit] of each of `guarded`.
+  inherit guarded;
   startGuard.AssertPathExists = startConditions;
 
   # For install-microvm-NAME, which would replace the runner of n3x.

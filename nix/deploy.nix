@@ -24,7 +24,7 @@ let
       guest =
         if block.flake != null then
           block.flake.nixosConfigurations.${name}.config
-        else if block.evaluatedConfig != null then
+        else if block.evaluatedConfig or null != null then
           block.evaluatedConfig.config
         else
           block.config.config;
@@ -34,6 +34,11 @@ let
       runner = guest.microvm.declaredRunner;
       facts = import ./guest-facts.nix guest;
       switches = guest ? systemd.services.n3x-agent && guest.system.switch.enable or false;
+      prompts =
+        (guest.microvm.hypervisor != "qemu" || guest.microvm.qemu.serialConsole or true)
+        && lib.all (unit: unit.enable) (
+          lib.attrValues (lib.filterAttrs (name: _: lib.hasPrefix "serial-getty@" name) guest.systemd.services)
+        );
     };
 
   collection = plainGroups cfg.collection;
@@ -85,11 +90,30 @@ let
       }
     ) cfg.collection.${group};
 
+  # Whether the host's root is reset at each boot, by impermanence or preservation, and n3xd's data with it.
+  keptDirectories = lib.concatMap (store: lib.optionals (store.enable or true) (lib.catAttrs "directory" store.directories)) (
+    lib.attrValues (config.environment.persistence or { })
+    ++ lib.optionals (config.preservation.enable or false) (lib.attrValues config.preservation.preserveAt)
+  );
+  losesData =
+    keptDirectories != [ ]
+    && !lib.any (kept: lib.hasPrefix "${lib.removeSuffix "/" kept}/" "${cfg.settings.data_dir}/") (
+      keptDirectories ++ lib.remove "/" (lib.mapAttrsToList (_: one: one.mountPoint) config.fileSystems)
+    );
+
+  # What would have restarted a guest under microvm.nix, apart from its own change.
+  triggersOf =
+    name:
+    let
+      secrets = lib.attrValues (config.sops.secrets or { }) ++ lib.attrValues (config.sops.templates or { });
+    in
+    lib.optional (lib.length config.systemd.services."microvm@${name}".restartTriggers > 1) "its restartTriggers"
+    ++ lib.optional (lib.any (one: lib.elem "microvm@${name}.service" one.restartUnits or [ ]) secrets) "the restartUnits of sops-nix";
+
   units = import ./deploy-units.nix {
     inherit file;
-    inherit (pkgs) coreutils;
+    inherit (pkgs) coreutils util-linux;
     n3x = cfg.package;
-    systemd = config.systemd.package;
     shell = pkgs.runtimeShell;
     socket = cfg.settings.api.socket or null;
     stateDir = cfg.settings.microvm.state_dir;
@@ -141,16 +165,33 @@ in
           message = "services.n3x.manageMicrovms needs the guests' directories: leave services.n3x.settings.microvm.state_dir out.";
         }
         {
+          assertion =
+            cfg.manageMicrovms && hasHostModule
+            -> lib.elem "microvm-set-booted@%i.service" config.systemd.services."microvm@".requires;
+          message = "services.n3x.manageMicrovms needs a microvm.nix from March 2026 or later: update it.";
+        }
+        {
+          assertion = cfg.manageMicrovms -> !losesData;
+          message = "This host would lose ${cfg.settings.data_dir} at its next boot, and n3x would then start no guest: add it to the directories that the host keeps.";
+        }
+        {
           assertion = cfg.settings.role or "auto" != "agent";
           message = "An agent host may not declare objects of the cluster: leave services.n3x.settings.role out, or move manageMicrovms and collection to another host.";
         }
       ]
       ++ assertionsOf "vms"
       ++ assertionsOf "sets";
-      warnings = map (
-        name:
-        "microvm.vms.${name} stays with microvm.nix, because n3x's names have only a-z, 0-9 and -, and start with a letter. Rename the block and its directory, with the guest stopped."
-      ) names.wrong;
+      warnings =
+        map (
+          name:
+          "microvm.vms.${name} stays with microvm.nix, because n3x's names have only a-z, 0-9 and -, and start with a letter. Rename the block and its directory, with the guest stopped."
+        ) names.wrong
+        ++ lib.concatMap (
+          name:
+          map (
+            trigger: "n3x does not restart microvm@${name} for ${trigger}. Run `n3xctl vm restart ${name}` after such a change."
+          ) (triggersOf name)
+        ) names.right;
 
       environment.etc."n3x/deploy.json".source = file;
       systemd.services.n3x-deploy = units.deploy;
@@ -163,8 +204,12 @@ in
     # Also while n3x is disabled here, because it may still have guests of this host.
     (lib.mkIf hasHostModule {
       systemd.services = lib.mkMerge [
-        { "microvm-set-booted@".unitConfig = units.startGuard; }
-        (lib.mapAttrs' (name: _: lib.nameValuePair "install-microvm-${name}" (units.installGuard name)) config.microvm.vms)
+        (lib.genAttrs units.guarded (_: {
+          unitConfig = units.startGuard;
+        }))
+        (lib.mapAttrs' (name: _: lib.nameValuePair "install-microvm-${name}" (units.installGuard name)) (
+          removeAttrs config.microvm.vms names.right
+        ))
       ];
     })
   ];

@@ -113,7 +113,9 @@ async function turnsOn(nix: Nix, homelab: Homelab): Promise<void> {
   const places = JSON.stringify(guests[0]?.evaluated.places);
   for (const path of homelab.paths) match(places, new RegExp(`"${path}"`));
   equal(init, true);
-  equal(units['install-microvm-app.service'], 'masked');
+  match(file, /"prompts":true/);
+  match(units['install-microvm-app.service'] ?? '', /^X-LeftToN3x=true$/m);
+  doesNotMatch(units['install-microvm-app.service'] ?? '', /^ExecStartPre=/m);
   doesNotMatch(units['microvms.target'] ?? '', /microvm@app/);
   match(units['n3x-deploy.service'] ?? '', /^ExecStart=.* host deploy --file \/nix\/store\/\S+-n3x-deploy.json$/m);
 }
@@ -144,6 +146,20 @@ async function options(nix: Nix): Promise<void> {
     'map (one: one.message) (lib.filter (one: !one.assertion) config.assertions)',
   );
   match(z.array(z.string()).parse(refusals).join('\n'), /^\S+vms.app has a `flake`.*\n\S+vms.apps names no guest.*$/);
+
+  const hazards = `{
+    options.environment.persistence = lib.mkOption { };
+    options.sops = lib.mkOption { };
+    config = {
+      environment.persistence."/persist".directories = [ { directory = "/var/lib/microvms"; } ];
+      sops.secrets.token.restartUnits = [ "microvm@app.service" ];
+      systemd.services."microvm@app".restartTriggers = [ "token" ];
+      microvm.vms.app.extraModules = [ { microvm.qemu.serialConsole = false; } ];
+    };
+  }`;
+  const told = `toString (map (one: one.message) (lib.filter (one: !one.assertion) config.assertions) ++ config.warnings) + ${FILE}`;
+  const expected = /would lose \/var\/lib\/n3x .* its restartTriggers.* restartUnits of sops-nix.*"prompts":false/;
+  match(String(await of(`${ON} ${hazards}`, told)), expected);
 
   const off = unitsSchema.parse(await of('{ services.n3x.enable = true; }', UNITS));
   equal(off['n3x-deploy.service'], undefined);

@@ -32,11 +32,15 @@ type Lines = Parameters<typeof lines>[0];
 interface Made {
   readonly file: string;
   readonly deploy: { wants: string[]; after: string[]; unitConfig: Lines; serviceConfig: Lines };
+  readonly guarded: readonly string[];
   readonly startGuard: Lines;
   readonly guests: Readonly<Record<string, { runner: string; unitConfig: Lines; preStart: string }>>;
 }
 
 const HELPERS = ['microvm-tap-interfaces', 'microvm-pci-devices', 'microvm-virtiofsd'];
+
+const asNixos = (settings: Lines) =>
+  Object.fromEntries(Object.entries(settings).map(([key, value]) => [key, String(value)]));
 
 /** The units that microvm.nix gives a block, and with `guard` what n3x's module adds. */
 function microvmUnits(name: string, runner: string, guard?: Lines): Record<string, string> {
@@ -59,10 +63,17 @@ WantedBy=microvms.target
 /** What nix/adopted-vms.nix leaves of them. */
 function handedOverUnits(name: string): Record<string, string> {
   const text = '[Unit]\nX-StopOnRemoval=false\n[Service]\nX-RestartIfChanged=false\n';
-  return Object.fromEntries(['microvm', ...HELPERS].map((unit) => [`${unit}@${name}.service.d/overrides.conf`, text]));
+  return {
+    [`install-microvm-${name}.service`]: '[Unit]\nX-LeftToN3x=true\n[Service]\nType=oneshot\nExecStart=/bin/true\n',
+    ...Object.fromEntries(['microvm', ...HELPERS].map((unit) => [`${unit}@${name}.service.d/overrides.conf`, text])),
+  };
 }
 
-function settingsOf(host: Host, { n3x, init }: Deployed, { file, deploy, startGuard, guests }: Made): Settings {
+function settingsOf(
+  host: Host,
+  { n3x, init }: Deployed,
+  { file, deploy, guarded, startGuard, guests }: Made,
+): Settings {
   const entries = Object.entries(guests);
   const hasModule = n3x !== 'none';
   const hands = n3x === 'manageMicrovms';
@@ -70,9 +81,9 @@ function settingsOf(host: Host, { n3x, init }: Deployed, { file, deploy, startGu
   for (const [name, { runner, unitConfig }] of entries)
     Object.assign(
       units,
-      hands ? handedOverUnits(name) : microvmUnits(name, runner, hasModule ? unitConfig : undefined),
+      hands ? handedOverUnits(name) : microvmUnits(name, runner, hasModule ? asNixos(unitConfig) : undefined),
     );
-  if (hasModule) units['microvm-set-booted@.service.d/overrides.conf'] = `[Unit]\n${lines(startGuard)}`;
+  for (const unit of hasModule ? guarded : []) units[`${unit}.service.d/guard.conf`] = `[Unit]\n${lines(startGuard)}`;
   if (hands) {
     const { wants, after, unitConfig, serviceConfig } = deploy;
     units['n3x-deploy.service'] =

@@ -42,6 +42,7 @@ let
     autostart = true;
     restartIfChanged = blocks.${name}.restartIfChanged or true;
     switches = false;
+    prompts = true;
     updateFlake = null;
   };
   guests = builtins.mapAttrs guestOf configs;
@@ -58,7 +59,7 @@ in
   runners = map (config: config.microvm.declaredRunner) (builtins.attrValues configs);
   made = {
     file = builtins.readFile file;
-    inherit (units) deploy startGuard;
+    inherit (units) deploy guarded startGuard;
     guests = builtins.mapAttrs (name: guest: { inherit (guest) runner; } // units.installGuard name) guests;
   };
 }

@@ -49,7 +49,7 @@ await t.test('the option takes a running guest as it is, and the host forms its 
   await switchTo(n1, managed({ wiki: { version: 1 } }));
   t.match(await lastDeploy(n1), 'host n1: unchanged');
   t.equal(await pidOn(n1), pid);
-  });
+});
 
 await t.test('a deploy updates a guest, and starts a new one', async (t) => {
   await switchTo(n1, managed({ wiki: { version: 2 }, dns: { version: 1 } }));
@@ -83,9 +83,18 @@ await t.test('after a reboot the guest runs, and an old generation does not take
   t.equal(await pidOn(n1, 'dns'), 0);
 });
 
+await t.test('a switch to a generation without n3x does not start a guest whose data is in volumes', async (t) => {
+  await ctl(n1, 'volume adopt wiki var.img persist --wait');
+  const { image } = await bootsOn(n1);
+  await deploy(lab, n1, { n3x: 'none', blocks: { wiki: { version: 1 } } });
+  t.equal(await pidOn(n1), 0);
+  t.equal((await n1.unit('microvm-virtiofsd@wiki', ['MainPID']))['MainPID'], '0');
+  await switchTo(n1, managed({ wiki: { version: 2 } }));
+  t.same(await bootsOn(n1), { image: image + 1, share: image + 1, version: 2 });
+});
+
 await t.test('a deploy and a rollback of the host reach a guest that has moved', async (t) => {
   await ctl(n2, `cluster join ${(await ctl(n1, 'token create -q')).trim()}`);
-  await ctl(n1, 'volume adopt wiki var.img persist --wait');
   await ctl(n1, 'vm migrate wiki --to n2 --wait');
   const { image } = await bootsOn(n2);
   await switchTo(n1, managed({ wiki: { version: 4 } }));
@@ -93,6 +102,16 @@ await t.test('a deploy and a rollback of the host reach a guest that has moved',
   await sh(n1, 'nixos-rebuild switch --rollback');
   t.same(await bootsOn(n2), { image: image + 2, share: image + 2, version: 2 });
   t.equal(await pidOn(n1), 0);
+});
+
+await t.test('a block that moves to another host takes its data along, as soon as that has a quorum', async (t) => {
+  await n1.signalDaemon('SIGSTOP');
+  await switchTo(n2, { n3x: 'manageMicrovms', blocks: { dns: { version: 3 } } });
+  t.match(await lastDeploy(n2), 'has no quorum');
+  await n1.signalDaemon('SIGCONT');
+  const { image, share, version } = await bootsOn(n2, 'dns');
+  t.same([image > 1, share, version], [true, image, 3]);
+  t.equal(await pidOn(n1, 'dns'), 0);
 });
 
 await t.test('a generation without n3x starts no second guest', async (t) => {
@@ -103,21 +122,6 @@ await t.test('a generation without n3x starts no second guest', async (t) => {
   await n1.reboot();
   await lab.isWhole();
   t.equal(await pidOn(n2), pid);
-});
-
-await t.test('a block that moves to another host takes its data along', async (t) => {
-  await switchTo(n2, { n3x: 'manageMicrovms', blocks: { dns: { version: 3 } } });
-  const { image, share, version } = await bootsOn(n2, 'dns');
-  t.same([image > 1, share, version], [true, image, 3]);
-  t.equal(await pidOn(n1, 'dns'), 0);
-});
-
-await t.test('without a quorum a deploy succeeds, and its guests follow', async (t) => {
-  await n1.daemon('stop');
-  await switchTo(n2, { n3x: 'manageMicrovms', blocks: { dns: { version: 4 } } });
-  t.match(await lastDeploy(n2), 'has no quorum');
-  await n1.daemon('start');
-  await until('the update', STEP_MS, async () => (await bootsOn(n2, 'dns')).version === 4);
 });
 
 await t.test('with the option off, one command gives the guests back with their data', async (t) => {

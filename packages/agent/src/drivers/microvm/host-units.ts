@@ -10,12 +10,13 @@ import { readIfThere, unlessMissing } from '../../base/files.ts';
 export const SYSTEM_UNITS = '/etc/systemd/system';
 
 /**
- * Whether the host installs the VM at each boot and `nixos-rebuild switch`. A masked unit is a link to /dev/null, and
- * does not count.
+ * Whether the host installs the VM at each boot and `nixos-rebuild switch`. `nix/adopted-vms.nix` masks or empties the unit
+ * of a guest that it leaves to n3x.
  */
 export async function isDeclarative(units: string, name: string): Promise<boolean> {
-  const unit = await unlessMissing(stat(join(units, `install-microvm-${name}.service`)), 'ENAMETOOLONG');
-  return unit?.isFile() === true;
+  const path = join(units, `install-microvm-${name}.service`);
+  const unit = await unlessMissing(stat(path), 'ENAMETOOLONG');
+  return unit?.isFile() === true && !/^X-LeftToN3x=true$/m.test((await readIfThere(path)) ?? '');
 }
 
 /** Whether that unit leaves the VM alone while n3x has it, as `nix/deploy-units.nix` makes it do. */
@@ -44,6 +45,14 @@ export const MOVED_MARK = 'current/moved-by-n3x';
 /** The content of {@link MOVED_MARK}. */
 export function movedText(name: string): string {
   return `n3x runs ${name} on another host. This folder keeps microvm.nix from starting a second guest here, with empty disks.\nRemove it if the VM no longer exists.\n`;
+}
+
+/** The file in a VM's directory that keeps microvm.nix's units from starting it: see `n3x-only.ts`. */
+export const N3X_ONLY_FILE = 'n3x-only';
+
+/** The content of {@link N3X_ONLY_FILE}. */
+export function n3xOnlyText(name: string): string {
+  return `Only n3xd starts ${name}, because its data here may be old or incomplete.\n\`n3xctl vm release ${name}\` gives it back to microvm.nix.\n`;
 }
 
 /** Returns the instruction that tells a user how to make the host's configuration leave a VM to n3x. */

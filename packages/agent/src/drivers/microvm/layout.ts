@@ -44,7 +44,16 @@ import { HOST_MARK_FILE, type MemberView, readMark, writeMark } from '../../base
 import type { Owner } from '../../base/owner.ts';
 import { clearDirectory, hasOnly } from '../../base/set-aside.ts';
 import { guardDirectory, takeDirectory } from './guard-directory.ts';
-import { hasUnitSettings, isAutostarted, isDeclarative, MOVED_MARK, SYSTEM_UNITS, yieldsToN3x } from './host-units.ts';
+import {
+  hasUnitSettings,
+  isAutostarted,
+  isDeclarative,
+  MOVED_MARK,
+  N3X_ONLY_FILE,
+  n3xOnlyText,
+  SYSTEM_UNITS,
+  yieldsToN3x,
+} from './host-units.ts';
 import { MARKER_FILE, type Marker, readMarker, writeMarker } from './marker.ts';
 import { isVmFile } from './own-files.ts';
 
@@ -345,7 +354,11 @@ export class Layout {
     // Until now, the VMs' user could replace it with a link.
     if (!(await lstat(directory)).isDirectory()) throw new FileRefused(directory, 'is not a directory');
     if (this.owner !== undefined) await takeDirectory(directory, this.owner);
-    if (await this.hasMovedMark(name)) await this.removeFolder(name, 'current');
+    if (await this.hasMovedMark(name)) {
+      // The guest still runs on another host.
+      await this.writeFile(name, N3X_ONLY_FILE, n3xOnlyText(name));
+      await this.removeFolder(name, 'current');
+    }
     await this.sign(directory);
     await writeMarker(directory, marker);
   }

@@ -11,7 +11,7 @@ import { createHash } from 'node:crypto';
 import type { NixSystem } from '@n3x/core/model/names';
 import { emulatedOn } from '@n3x/core/model/placement/emulation';
 import type { Evaluated } from '@n3x/core/model/vm/revision';
-import { bootOf } from '@n3x/core/model/vm/vm';
+import { bootOf, isPrebuilt } from '@n3x/core/model/vm/vm';
 import { pinFor } from '@n3x/core/model/vm/vm-pins';
 import { type DriverAction, type DriverVm, NO_LEASE } from '@n3x/core/ports/driver';
 import type { SwitchAction } from '@n3x/core/ports/switch';
@@ -134,7 +134,7 @@ export class VmActions {
       await layout.writeFile(vm.name, ADDRESSES, `${JSON.stringify(vm.allocation.addresses, null, 2)}\n`);
     }
     // Other changes, such as power, need no new runner and must not cause one.
-    const isBuilt = marker.inputHash === inputHash && (await exists(layout.path(vm.name, 'current/bin/microvm-run')));
+    const isBuilt = marker.inputHash === inputHash && (await this.#hasRunner(vm));
     if (isBuilt && !(await this.#usedOtherSources(vm))) {
       await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch, builtGeneration: vm.generation }));
       return;
@@ -155,6 +155,14 @@ export class VmActions {
       inputHash,
       ...(resources === undefined ? {} : { evaluated: markerResources(resources) }),
     }));
+  }
+
+  /** Whether a runner is installed. For a guest that its host has built, it must be the one of its spec. */
+  async #hasRunner({ name, spec: { source } }: DriverVm): Promise<boolean> {
+    const { layout } = this.#context;
+    if (source.kind === 'flake' && isPrebuilt(source) && (await layout.readLink(name, 'current')) !== source.ref)
+      return false;
+    return await exists(layout.path(name, 'current/bin/microvm-run'));
   }
 
   async #install(name: string, runner: string): Promise<void> {

@@ -1,6 +1,6 @@
 /** Notices a runner that `microvm -u` or `microvm.deploy` has installed in place of n3x's build. */
 import type { Evaluated } from '../../model/vm/revision.ts';
-import { buildGeneration, type Vm } from '../../model/vm/vm.ts';
+import { buildGeneration, isPrebuilt, type Vm } from '../../model/vm/vm.ts';
 import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import type { ObservedVm } from '../../ports/driver.ts';
 
@@ -18,6 +18,13 @@ export function foreignRunnerOf(vm: Vm, found: ObservedVm | undefined): string |
   const isInstalled = managed?.epoch === vm.assignment?.epoch && (managed?.builtGeneration ?? 0) >= buildGeneration(vm);
   const expected = isInstalled ? expectedRunner(vm) : undefined;
   return expected === undefined || expected === currentRunner ? undefined : currentRunner;
+}
+
+/** Whether a generation without n3x has installed its own runner for a guest that a host's deploys update. */
+export function hasReplacedRunner(vm: Vm, found: ObservedVm): boolean {
+  const { source } = vm.spec;
+  if (source.kind !== 'flake' || !isPrebuilt(source)) return false;
+  return found.currentRunner !== source.ref && foreignRunnerOf(vm, found) !== undefined;
 }
 
 /** Returns the runner that the log expects the VM to have installed. */

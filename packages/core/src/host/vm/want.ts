@@ -21,6 +21,7 @@ import { type BackoffView, purposeOf } from './backoff.ts';
 import { hasLostBuild, judgeBuild, judgeGuest, judgeStart, runsBuild, seenUpdating } from './build-trial.ts';
 import { discardedPaths, filledPaths, neededVolumes, placesAreKnown } from './data-places.ts';
 import { afterEnd, exitText, ownExitOf } from './ended.ts';
+import { hasReplacedRunner } from './foreign-runner.ts';
 import { leaseBlocker, SEEN_FROZEN } from './lease-lost.ts';
 import type { Seen } from './seen.ts';
 import type { Step } from './step.ts';
@@ -354,7 +355,7 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
     observed?.lastSwitch && managed?.restarts === vm.restarts && stepToKept(switchTurn(vm, observed, context));
   if (keepStep) return keepStep;
   const built = isThisEpoch && managed.builtGeneration >= buildGeneration(vm) && observed?.currentRunner !== undefined;
-  if (!built || observed === undefined || (observed.process === undefined && hasLostBuild(vm, observed))) {
+  if (!built || observed === undefined || hasWrongBuild(vm, observed)) {
     // The build also records the new epoch in existing files.
     const build: DriverAction = { type: 'build', vm: driverVm(vm, epoch) };
     const usual = stepWithBackoff(build, vm.name, backoff, nowMs);
@@ -389,6 +390,10 @@ function stepToRunning(vm: Vm, epoch: number, observed: ObservedVm | undefined, 
     return { ...stepToStarted(vm, epoch, observed, context), ...judgeStart(vm, ownExitOf(vm, observed), attempt) };
   }
   return stepWithProcess(vm, observed, managed, context);
+}
+
+function hasWrongBuild(vm: Vm, observed: ObservedVm): boolean {
+  return hasReplacedRunner(vm, observed) || (observed.process === undefined && hasLostBuild(vm, observed));
 }
 
 function switchTurn(vm: Vm, observed: ObservedVm, { backoff, nowMs, bootMs }: StepContext): SwitchTurn {

@@ -15,7 +15,8 @@ import { cpuProblem } from '../../model/placement/cpu-choice.ts';
 import { missingEmulation, offersSystem } from '../../model/placement/emulation.ts';
 import { type Domain, hasPair, type LabelPair, labelPairs } from '../../model/placement/placement.ts';
 import { isIdle } from '../../model/placement/reservation.ts';
-import { bootOf, isFenced, type Vm, vmResources, vmVolumes } from '../../model/vm/vm.ts';
+import { parseAttribute } from '../../model/vm/flake-attribute.ts';
+import { bootOf, isFenced, isPrebuilt, type Vm, vmResources, vmVolumes } from '../../model/vm/vm.ts';
 import {
   cannotReplicateLive,
   isPoolVolatile,
@@ -137,12 +138,15 @@ export interface Needs {
   readonly devices: readonly string[];
   /** Whether it has data, or will have data, that is tied to a host. */
   readonly hasData: boolean;
+  /** The host whose own configuration has it. With microvm.nix, it would run there whatever that host's capacity is. */
+  readonly builtBy: string | undefined;
 }
 
 /** The requirements of a VM. */
 export function needsOf(vm: Vm): Needs {
   const { requireLabels, apart, near } = vm.spec.placement;
   const { vcpu, memoryMib } = vmResources(vm);
+  const { source } = vm.spec;
   // One object literal, and no lists for absent rules: this runs for every VM that is placed.
   return {
     vm,
@@ -157,6 +161,7 @@ export function needsOf(vm: Vm): Needs {
     ports: vmPorts(vm),
     devices: usedDevices(vm.spec),
     hasData: vm.home !== undefined || vmVolumes(vm).length > 0,
+    builtBy: source.kind === 'flake' && isPrebuilt(source) ? parseAttribute(source.attribute).configuration : undefined,
   };
 }
 
@@ -385,14 +390,14 @@ function deviceMisfit(vm: Vm, device: string, host: Host, loads: Loads, load: Oc
   return former && { rule: 'claim', device, usedBy: former.vm, isLeaving: true };
 }
 
-/** Like {@link misfits}, for a VM that is compared with many hosts. `load` is the resource usage of the host. */
-export function misfitsOf(needs: Needs, host: Host, loads: Loads, load: Occupancy): readonly Misfit[] {
-  const { vm, vcpu, memoryMib } = needs;
-  const { host: pinnedTo } = vm.spec.placement;
-  // For a VM that may run on one host only, further reasons on other hosts are just noise.
-  if (pinnedTo !== undefined && pinnedTo !== host.name) return [{ rule: 'pinned', to: pinnedTo }];
-  let found = hostMisfits(needs, host);
-  if (host.facts === undefined) return found ?? NO_MISFITS;
+function capacityMisfits(
+  needs: Needs,
+  host: Host,
+  load: Occupancy,
+  before: Misfit[] | undefined,
+): Misfit[] | undefined {
+  const { vcpu, memoryMib } = needs;
+  let found = before;
   const capacity = hostCapacity(host);
   const freeVcpu = capacity.vcpu - load.vcpu;
   const freeMemory = capacity.memoryMib - load.memoryMib;
@@ -411,6 +416,18 @@ export function misfitsOf(needs: Needs, host: Host, loads: Loads, load: Occupanc
       stopped,
     });
   }
+  return found;
+}
+
+/** Like {@link misfits}, for a VM that is compared with many hosts. `load` is the resource usage of the host. */
+export function misfitsOf(needs: Needs, host: Host, loads: Loads, load: Occupancy): readonly Misfit[] {
+  const { vm } = needs;
+  const { host: pinnedTo } = vm.spec.placement;
+  // For a VM that may run on one host only, further reasons on other hosts are just noise.
+  if (pinnedTo !== undefined && pinnedTo !== host.name) return [{ rule: 'pinned', to: pinnedTo }];
+  let found = hostMisfits(needs, host);
+  if (host.facts === undefined) return found ?? NO_MISFITS;
+  if (needs.builtBy !== host.name) found = capacityMisfits(needs, host, load, found);
   for (const device of needs.devices) {
     const misfit = deviceMisfit(vm, device, host, loads, load);
     if (misfit !== undefined) found = addMisfit(found, misfit);

@@ -12,7 +12,7 @@ import { FAILED_UNITS_MAX, UNIT_NAME } from './console-signs.ts';
 export const REVISIONS_MAX = 5;
 
 /** Maximum number of taps that are recorded for a guest. */
-const TAPS_MAX = 8;
+export const TAPS_MAX = 8;
 /** A tap (a network device on the host) of a guest, as its configuration has it. */
 export const evaluatedTapSchema = z.strictObject({
   name: z.string().regex(/^(?!n3-)[\w.-]{1,15}$/),

@@ -7,7 +7,15 @@ import { readHostFile } from './host-file.ts';
 const runner = '/nix/store/00000000000000000000000000000000-microvm-qemu-wiki';
 const places = { images: [], shares: [], others: [], overlay: null, script: [] };
 const facts = { vcpu: 2, mem: 768, disks: 0, places, taps: [], vsockCid: null, addresses: [] };
-const block = { runner, facts, autostart: true, restartIfChanged: true, switches: false, updateFlake: null };
+const block = {
+  runner,
+  facts,
+  autostart: true,
+  restartIfChanged: true,
+  switches: false,
+  prompts: true,
+  updateFlake: null,
+};
 
 function read(changes: object, collection: object = {}) {
   const content = { version: 1, system: 'x86_64-linux', guests: { wiki: { ...block, ...changes } }, collection };
@@ -23,6 +31,14 @@ t.test('a block is a VM with its built runner, which stays on its host', async (
   t.match((await read({ updateFlake: 'github:acme/infra' })).objects, [
     { spec: { source: { ref: 'github:acme/infra', prebuilt: undefined } } },
   ]);
+});
+
+t.test('a guest needs no login prompt, and its taps may be any that microvm.nix takes', async (t) => {
+  t.match((await read({ prompts: false })).objects, [{ spec: { readiness: { type: 'process' } } }]);
+  const taps = Array.from({ length: 10 }, (_, at) => ({ name: `vm-${at}`, mac: `5E:A2:E4:CB:05:D${at}` }));
+  const tapsOf = async (all: object[]) => (await read({ facts: { ...facts, taps: all } })).guests[0]?.evaluated.taps;
+  t.same((await tapsOf(taps))?.at(-1), { name: 'vm-7', mac: '5e:a2:e4:cb:05:d7' });
+  t.equal(await tapsOf([{ name: 'vm+0', mac: '02:00:00:00:00:01' }, ...taps]), undefined);
 });
 
 t.test("the host's collection adds settings, and a wrong one is named", async (t) => {

@@ -6,8 +6,9 @@ import { parseJson } from '@n3x/core/base/json';
 import { guestFactsSchema } from '@n3x/core/guest/guest-facts';
 import { hostCollection } from '@n3x/core/model/deploy/deploy';
 import { nixSystemSchema } from '@n3x/core/model/names';
+import { normaliseMac } from '@n3x/core/model/network/mac';
 import { guestAttribute } from '@n3x/core/model/vm/flake-attribute';
-import { evaluatedSchema } from '@n3x/core/model/vm/revision';
+import { type Evaluated, evaluatedSchema, evaluatedTapSchema, TAPS_MAX } from '@n3x/core/model/vm/revision';
 import { z } from 'zod';
 import type { Terminal } from '../../../terminal/terminal.ts';
 import { checkedCollections } from './check.ts';
@@ -16,13 +17,23 @@ import { flakeGroups, type Group } from './options.ts';
 
 const OPTION = 'services.n3x.collection';
 
+/** n3x's networks take a guest's first taps. A tap that they could not take is no reason to refuse the guest. */
+function withUsableTaps({ taps = [], ...facts }: Evaluated): Evaluated {
+  const first = taps.slice(0, TAPS_MAX).map((tap) => ({ ...tap, mac: normaliseMac(tap.mac) }));
+  const end = first.findIndex((tap) => !evaluatedTapSchema.safeParse(tap).success);
+  const usable = end < 0 ? first : first.slice(0, end);
+  return { ...facts, ...(usable.length > 0 && { taps: usable }) };
+}
+
 const guestSchema = z.object({
   runner: z.string(),
-  facts: guestFactsSchema.pipe(evaluatedSchema),
+  facts: guestFactsSchema.transform(withUsableTaps).pipe(evaluatedSchema),
   autostart: z.boolean(),
   restartIfChanged: z.boolean(),
   /** Whether it has n3x's module for updates without a reboot. */
   switches: z.boolean(),
+  /** Whether it prints a login prompt on the console that n3x reads. */
+  prompts: z.boolean(),
   /** The flake that it is updated from. The host's configuration then only installs it. */
   updateFlake: z.string().nullable(),
 });
@@ -36,9 +47,11 @@ const fileSchema = z.object({
 });
 
 /** The options that a block of `microvm.vms` stands for. Those of the collection override them. */
-function optionsOf(host: string, name: string, { runner, updateFlake, restartIfChanged, switches }: Guest) {
-  if (updateFlake !== null) return { flake: `${updateFlake}#${name}` };
-  return { flake: `path:${runner}#${guestAttribute(host, name)}`, atNextStart: !restartIfChanged, switch: switches };
+function optionsOf(host: string, name: string, { runner, updateFlake, restartIfChanged, switches, prompts }: Guest) {
+  const ready = prompts ? {} : { ready: 'process' };
+  if (updateFlake !== null) return { ...ready, flake: `${updateFlake}#${name}` };
+  const flake = `path:${runner}#${guestAttribute(host, name)}`;
+  return { ...ready, flake, atNextStart: !restartIfChanged, switch: switches };
 }
 
 /** Adds what no option can say. */
