@@ -56,7 +56,7 @@ export async function strike(t: Test, scene: Scene, login: Login, [phase, fault,
   };
   const source = await outerPid(hosts.source, 'microvm@db');
   const daemon = await outerPid(hosts[side], 'n3xd');
-  await scene.ctl(`vm migrate db --live --to ${hosts.target.name} --bandwidth ${phase === 'disks' ? 4 : 16}M`);
+  await scene.ctl(`vm migrate db --live --to ${hosts.target.name} --bandwidth ${phase === 'disks' ? 4 : 8}M`);
   const copies = (part?: string) =>
     until(`db copies its ${part}`, PATIENCE_MS, async () => {
       const { moving } = await scene.vm('db');
@@ -66,8 +66,9 @@ export async function strike(t: Test, scene: Scene, login: Login, [phase, fault,
   await copies();
   t.equal((await scene.vm('db')).moveFailure, undefined);
   const qemus = { source, target: await outerPid(hosts.target, 'microvm@db') };
-  if (phase === 'memory') await copies('memory');
-  else if (phase !== 'disks') {
+  if (phase !== 'disks') await copies('memory');
+  if (phase !== 'disks' && phase !== 'memory') {
+    // QEMU serves one client here, and the check of the disks needs the socket until now.
     await withControl({ name: 'db', pid: source, hypervisor: 'qemu' }, async (control) => {
       if (phase === 'switchover') await control.event('STOP', PATIENCE_MS);
       else while ((await control.event('MIGRATION', PATIENCE_MS)).data.status !== 'completed');
