@@ -42,6 +42,24 @@ t.test('what cannot be adopted runs on as it was, and is told why', async (t) =>
   });
 });
 
+t.test('a guest of a host fits that host as it does with microvm.nix, and no other', async (t) => {
+  const cluster = new SampleCluster();
+  const size = { vcpu: 64, memoryMib: 65_536 };
+  const builtBy = (host: string) =>
+    sampleSpec({
+      source: { kind: 'flake', ref: '/nix/store/web', attribute: `${host}.microvm.vms.web`, prebuilt: size },
+      failover: 'stay',
+      ...size,
+    });
+  t.match(cluster.apply(adopt({ spec: builtBy('n2') })), { ok: false });
+  t.match(cluster.apply(adopt({ spec: builtBy('n1'), power: 'stopped' })), { ok: true });
+  t.match(cluster.apply({ type: 'vmUpdate', name: 'web', spec: builtBy('n1'), rebuild: false, power: 'running' }), {
+    ok: true,
+    changed: true,
+  });
+  t.same(checkInvariants(cluster.state), []);
+});
+
 t.test('a released VM goes without being removed', async (t) => {
   const cluster = new SampleCluster();
   t.match(cluster.apply({ type: 'vmRelease', name: 'web' }), { error: { code: 'N3X_NOT_FOUND' } });
