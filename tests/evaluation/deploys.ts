@@ -173,6 +173,9 @@ export function deployItems(): Item[] {
     ...Object.entries(HOMELABS).map(([name, homelab]) => ({
       name: `deploy/${name}`,
       sources: SOURCES,
+      expectedWarnings: homelab.isHive
+        ? [{ pattern: /'system' has been renamed/, reason: 'colmena reads pkgs.system' }]
+        : [],
       run: (nix: Nix) => turnsOn(nix, homelab),
     })),
     { name: 'deploy/options', sources: SOURCES, run: options },

@@ -106,7 +106,7 @@ export async function deploy(lab: Lab, host: Host, deployed: Deployed, action = 
   const nix = [`${PACKAGE}/lib/n3x/tests/hosts/deploys/host.nix`, '--argstr', 'settings', settings];
   const limit = { timeoutMs: STEP_MS };
   await host.must(['nix-build', '--no-out-link', ...nix, '-A', 'runners'], limit);
-  const evaluate = ['nix-instantiate', '--eval', '--strict', '--json', '--read-write-mode'];
+  const evaluate = ['nix-instantiate', '--eval', '--strict', '--json', '--read-write-mode'] as const;
   const made: Made = JSON.parse(await host.must([...evaluate, ...nix, '-A', 'made'], limit));
   // microvm.nix makes the folders of shares with tmpfiles.
   for (const name of Object.keys(deployed.blocks))
