@@ -284,6 +284,7 @@ in
       example = "/run/secrets/n3x-token";
       description = ''
         File with a token from `n3xctl token create` on a member. A host that belongs to no cluster joins that one.
+        So does a host that is alone in its own, and it brings its guests, volumes and backups.
         The file may be deleted once the host is a member. To create a cluster instead, see `settings.cluster.init`.
       '';
     };

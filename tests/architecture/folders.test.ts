@@ -13,7 +13,7 @@ const LEVELS = {
     ['http', 'transport', 'drivers'],
     ['store', 'access', 'backups', 'views'],
     ['migrations'],
-    ['audit', 'recovery', 'observe', 'netboot', 'installer', 'single-files', 'follow', 'deploy'],
+    ['audit', 'recovery', 'observe', 'netboot', 'installer', 'single-files', 'follow', 'deploy', 'merge'],
     ['api'],
     ['daemon'],
     ['main.ts'],

@@ -46,9 +46,14 @@ const WORKER = {
 };
 
 const SPEC = { file: 'packages/core/src/model/vm/vm.ts', to: '    labels: labelsSchema' };
-/** Lines without an import: the kind's view, the three places of the field `colour`, and a field without its row. */
+/** Lines without an import: the kind's view and fate, the three places of the field `colour`, and a field without its row. */
 const LINES = [
   { file: 'packages/agent/src/views/object-view.ts', to: '  mirror:', add: '  gadget: AS_STORED,\n' },
+  {
+    file: 'packages/core/src/machine/merge/fates.ts',
+    to: '  mirror:',
+    add: "  gadget: { noun: 'gadget', bring: 'missed' },\n",
+  },
   { ...SPEC, add: "    colour: since(9, 'refuse', z.string().optional()),\n" },
   {
     file: 'packages/core/src/model/vm/fields/table.ts',
@@ -93,13 +98,16 @@ t.test('a new kind of object touches at most five files that are there, and its 
   }
 });
 
-t.test('its view is one line, and a field of a VM needs its schema and two rows', async (t) => {
-  for (const { file, to, add } of LINES) {
-    const parts = (await readFile(join(copy, file), 'utf8')).split(to);
-    t.equal(parts.length, 2, `${file} has one such place`);
-    await writeFile(join(copy, file), parts.join(`${add}${to}`));
-  }
-});
+t.test(
+  'its view and its fate in a merge are one line each, and a field of a VM needs its schema and two rows',
+  async (t) => {
+    for (const { file, to, add } of LINES) {
+      const parts = (await readFile(join(copy, file), 'utf8')).split(to);
+      t.equal(parts.length, 2, `${file} has one such place`);
+      await writeFile(join(copy, file), parts.join(`${add}${to}`));
+    }
+  },
+);
 
 t.test('the sources with it are right, and it can be used', async (t) => {
   const options = { cwd: copy, env: { ...process.env, N3X_SOURCES: '1' } };

@@ -7,6 +7,7 @@ import { COMMAND_FORMATS, type Command, commandSchema } from '@n3x/core/machine/
 import { playDevices } from '@n3x/core/machine/device/test-cluster';
 import { playDivergence } from '@n3x/core/machine/host/test-divergence';
 import { playImages } from '@n3x/core/machine/image/test-cluster';
+import { playMerge } from '@n3x/core/machine/merge/test-merge';
 import { arbitraryMirrorHistory } from '@n3x/core/machine/mirror/test-arbitrary';
 import { playLiveMigration } from '@n3x/core/machine/move/test-live';
 import { playNetboot } from '@n3x/core/machine/netboot/test-cluster';
@@ -91,7 +92,8 @@ t.test('the random commands have every kind of effect', (t) => {
   if (noted.ok && noted.changed) effects.add('hostRefusal');
   const resumed = new SampleCluster().apply({ type: 'clusterResumed' });
   if (resumed.ok && resumed.changed) effects.add('clusterResumed');
-  for (const type of [...playLostChanges(), ...playPoolMove(), ...playRunningChanges()]) effects.add(type);
+  for (const type of [...playLostChanges(), ...playPoolMove(), ...playRunningChanges(), ...playMerge()])
+    effects.add(type);
   if (invitesDevice()) effects.add('keyInvite');
   // Every new command makes the others rarer.
   for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {

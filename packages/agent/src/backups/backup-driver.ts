@@ -18,7 +18,7 @@ import { Clients } from '../base/clients.ts';
 import { readdir, rm } from '../base/disk.ts';
 import { errorCode, isMissing } from '../base/files.ts';
 import type { ImageSink } from '../drivers/storage/images/image-store.ts';
-import { listStored } from './catalog.ts';
+import { listFor } from './catalog.ts';
 import { saveState } from './cluster-state.ts';
 import { copy } from './copy.ts';
 import { KeyFiles } from './keys/key-files.ts';
@@ -68,7 +68,7 @@ async function runAction(work: Work, action: BackupAction): Promise<BackupResult
   }
   if (action.type === 'list') {
     if (action.checks) await checkRepository(work.restic(action.target), false);
-    return { listing: await listStored(work.restic(action.target)) };
+    return { listing: await listFor(work.loop().state, work.restic(action.target)) };
   }
   // `mayStay` allows an append-only server to keep the snapshots. The result then says that nothing was deleted.
   if (action.type === 'forget' && action.mayStay && (await isAppendOnly(work.restic(action.target))))

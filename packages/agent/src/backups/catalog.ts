@@ -7,9 +7,11 @@
 import type { BackupHeader } from '@n3x/core/api/backup-file';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
+import { withMergedBackups } from '@n3x/core/machine/backup/merged';
+import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Manifest } from '@n3x/core/model/backup/backup-job';
 import type { Listing, SavedState, StoredBackup } from '@n3x/core/model/backup/stored-backup';
-import type { Recovery } from '@n3x/core/model/cluster/cluster';
+import type { Cluster } from '@n3x/core/model/cluster/cluster';
 import { vmNameSchema } from '@n3x/core/model/vm/vm-name';
 import type { BackupFacts } from '@n3x/core/ports/backups';
 import { z } from 'zod';
@@ -58,8 +60,14 @@ export function stepTags(number: number): string[] {
 }
 
 /** The tags that describe a backup of the cluster's state. */
-export function stateTags({ clusterId, index, madeOn }: BackupHeader, recoveries: readonly Recovery[]): string[] {
-  const formerly = recoveries.map(({ fromClusterId, atMs }) => `n3x-formerly=${fromClusterId}@${Math.round(atMs)}`);
+export function stateTags(
+  { clusterId, index, madeOn }: BackupHeader,
+  cluster: Pick<Cluster, 'recoveries' | 'merges'> = {},
+): string[] {
+  const formerly = [
+    ...(cluster.merges ?? []).flatMap(({ clusters, atMs }) => clusters.slice(-1).map(({ id }) => ({ id, atMs }))),
+    ...(cluster.recoveries ?? []).map(({ fromClusterId: id, atMs }) => ({ id, atMs })),
+  ].map(({ id, atMs }) => `n3x-formerly=${id}@${Math.round(atMs)}`);
   return [STATE_TAG, `n3x-cluster=${clusterId}`, `n3x-order=${index}`, `n3x-host=${madeOn}`, ...formerly];
 }
 
@@ -187,6 +195,11 @@ function storedIn(restic: Restic, snapshots: SnapshotsRead['snapshots'], ...want
 /** The templates in a repository. Rejects when it cannot be listed. */
 export async function listTemplates(restic: Restic): Promise<StoredBackup[]> {
   return storedIn(restic, (await readSnapshots(restic, ['--tag', TEMPLATE_TAG])).snapshots, TEMPLATE_TAG);
+}
+
+/** Like {@link listStored}, as a cluster sees it: the backups of the clusters that have merged into it are its own. */
+export async function listFor({ cluster }: ClusterState, restic: Restic): Promise<Listing> {
+  return withMergedBackups(cluster, await listStored(restic));
 }
 
 /** Everything that n3x has stored in a repository. Rejects when the repository cannot be listed at all. */

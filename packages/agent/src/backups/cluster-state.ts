@@ -113,7 +113,7 @@ export async function saveState(
   const { state, status } = work.loop();
   const { header, frames } = stateFile(state, { name: restic.host.name, term: status.term, version: N3X_VERSION });
   const { index, clusterName } = header;
-  const tags = stateTags(header, state.cluster?.recoveries ?? []).join(',');
+  const tags = stateTags(header, state.cluster).join(',');
   try {
     await mkdir(stage, { recursive: true, mode: 0o700 });
     {

@@ -2,7 +2,7 @@
 import { N3xError } from '@n3x/core/base/errors';
 import { shortId } from '@n3x/core/model/backup/vm-backups';
 import type { BackupActionOf, BackupResult } from '@n3x/core/ports/backups';
-import { listStored } from './catalog.ts';
+import { listFor } from './catalog.ts';
 import { keepReserve } from './reserve.ts';
 import { type Restic, ResticError } from './restic.ts';
 import { copyEventIn, packsShareIn } from './restic-words.ts';
@@ -80,7 +80,8 @@ export async function copySnapshots(
 export async function copy(work: Work, { source, target, ids }: BackupActionOf<'copy'>): Promise<BackupResult> {
   const from = work.restic(source);
   const to = work.restic(target);
-  if (ids.length === 0) return { listing: await listStored(to), sourceListing: await listStored(from) };
+  if (ids.length === 0)
+    return { listing: await listFor(work.loop().state, to), sourceListing: await listFor(work.loop().state, from) };
   const failure = await copySnapshots(from, to, ids, (count) => work.reportShare(count / ids.length));
-  return { tried: { ids, failure }, listing: await listStored(to) };
+  return { tried: { ids, failure }, listing: await listFor(work.loop().state, to) };
 }

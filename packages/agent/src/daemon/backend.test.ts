@@ -17,6 +17,7 @@ t.test('a VM that its host does not have is not found, and no bug', async (t) =>
       raft: { reads: 'quorum' },
     },
     member: null,
+    joining: undefined,
     get audit(): never {
       throw new Error('not needed');
     },

@@ -80,7 +80,9 @@ export interface BackendDaemon extends DiagnosedDaemon {
     request: ClusterRestoreRequest,
     limits: Pick<RequestOptions, 'timeoutMs' | 'signal'>,
   ): Promise<ClusterRestoreView>;
-  leave(host: string | undefined, options: RequestOptions): Promise<{ changed: boolean; index: number }>;
+  leave: ApiBackend['leave'];
+  /** What the join of this host waits for, while its own cluster is stopped for that. */
+  readonly joining: string | undefined;
 }
 
 /** Connects the API with the daemon, whether or not it is currently a member. */
@@ -97,7 +99,7 @@ export class DaemonBackend implements ApiBackend {
   }
 
   local(): LocalStatus {
-    const { member, config, peerId, addresses, driver, uptimeSeconds } = this.#daemon;
+    const { member, config, peerId, addresses, driver, uptimeSeconds, joining } = this.#daemon;
     const status = member?.shell.status;
     const relay = member?.shell.state.host(status?.relayId)?.name;
     return {
@@ -123,6 +125,7 @@ export class DaemonBackend implements ApiBackend {
       ...(member?.shell.runsAlone === true ? { runsAlone: true } : {}),
       ...(status?.isOverloaded === true ? { overloaded: true } : {}),
       ...(relay === undefined ? {} : { relay }),
+      ...(joining === undefined ? {} : { joining }),
     };
   }
 
@@ -222,7 +225,7 @@ export class DaemonBackend implements ApiBackend {
     return this.#daemon.join(token, options);
   }
 
-  leave(host: string | undefined, options: RequestOptions): Promise<{ changed: boolean; index: number }> {
+  leave(host: string | undefined, options: RequestOptions): ReturnType<ApiBackend['leave']> {
     return this.#daemon.leave(host, options);
   }
 

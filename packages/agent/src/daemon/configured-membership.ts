@@ -1,12 +1,13 @@
 /**
  * Joins or creates a cluster as configured, with a join token from a file or with `cluster.init`. A daemon outside any
  * cluster keeps trying until it succeeds. After a `cluster leave`, it neither reuses its old token nor creates a
- * cluster.
+ * cluster. The only host of a cluster uses a token too, and brings its objects.
  */
 
 import { join } from 'node:path';
 import { describeError, ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
+import { clip } from '@n3x/core/machine/state/transaction';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { readdir } from '../base/disk.ts';
 import { exists } from '../base/files.ts';
@@ -27,6 +28,8 @@ const FIRST_WAIT_MS = 1_000;
 const LONGEST_WAIT_MS = 60_000;
 /** The pause in ms while waiting for a local file to change. */
 const LOCAL_WAIT_MS = 2_000;
+/** Longest reason that a host reports to its cluster. */
+const PROBLEM_MAX = 512;
 
 /** Refusals that a retry with the same token cannot change. */
 const FINAL_REFUSALS: ReadonlySet<ErrorCode> = new Set([
@@ -41,6 +44,10 @@ export interface JoiningDaemon {
   readonly config: AgentConfig;
   readonly journal: Pick<JournalPort, 'log'>;
   isMember(): boolean;
+  /** Whether this member may take its objects into another cluster, or into the one whose id begins like this. */
+  mayMerge(clusterPrefix?: string): boolean;
+  /** Shows in this member's own cluster why it has not joined the other one. */
+  report(problem: string | undefined): void;
   join(token: string): Promise<unknown>;
   init(clusterName: string): Promise<unknown>;
   /**
@@ -70,30 +77,32 @@ interface Obstacle {
  */
 export async function becomeConfiguredMember(applicant: JoiningDaemon, signal: AbortSignal): Promise<void> {
   const { config, journal } = applicant;
-  if (applicant.isMember()) return;
-  const source = await tokenSource(config);
+  const source = await tokenSource(config, applicant.isMember());
+  const isDue = () => !applicant.isMember() || (source !== null && applicant.mayMerge());
   if (source === null && !config.cluster.init) return;
   let lastMessage = '';
   const attempt = source === null ? () => makeCluster(applicant) : joiner(applicant, source);
-  for (let wait = FIRST_WAIT_MS; !signal.aborted && !applicant.isMember(); wait = Math.min(2 * wait, LONGEST_WAIT_MS)) {
+  for (let wait = FIRST_WAIT_MS; !signal.aborted && isDue(); wait = Math.min(2 * wait, LONGEST_WAIT_MS)) {
     const hindrance = await attempt();
-    if (hindrance === null) continue;
+    if (hindrance === null) break;
     const { message, event, isFinal } = hindrance;
     // Log each reason once, even if it repeats.
     if (message !== lastMessage) journal.log(isFinal ? 'error' : 'warn', event, { message });
+    if (message !== lastMessage && applicant.isMember()) applicant.report(clip(message, PROBLEM_MAX));
     lastMessage = message;
     if (isFinal) return;
     await applicant.sleep(hindrance.isLocal === true ? LOCAL_WAIT_MS : wait);
   }
+  if (lastMessage !== '') applicant.report(undefined);
 }
 
 /**
- * Returns the path of the token's file: the one from the installer (unless this host has left a cluster), the
+ * Returns the path of the token's file: the one from the installer (unless this host has or had a cluster), the
  * configured one, or systemd's credential. Null without any.
  */
-async function tokenSource(config: AgentConfig): Promise<string | null> {
+async function tokenSource(config: AgentConfig, isMember: boolean): Promise<string | null> {
   const installed = installedTokenFile(config.dataDir);
-  if ((await exists(installed)) && (await readDeparture(config.dataDir)) === undefined) return installed;
+  if (!isMember && (await exists(installed)) && (await readDeparture(config.dataDir)) === undefined) return installed;
   if (config.cluster.tokenFile !== null) return config.cluster.tokenFile;
   const credentials = process.env['CREDENTIALS_DIRECTORY'];
   if (credentials === undefined) return null;
@@ -103,24 +112,25 @@ async function tokenSource(config: AgentConfig): Promise<string | null> {
 
 /**
  * Returns a function that makes one attempt to join with the token in the file `source`. That file may appear or change
- * later.
+ * later. A member does not wait for that, because its guests run without a token. Null: nothing is left to do.
  */
 function joiner(applicant: JoiningDaemon, source: string): () => Promise<Obstacle | null> {
   const event = 'cluster.notJoined';
   // The last token that was refused for good. It is not tried again.
   let refused: { readonly token: string; readonly hindrance: Obstacle } | null = null;
+  const waiting = (why: string): Obstacle | null =>
+    applicant.isMember() ? null : { event, isFinal: false, isLocal: true, message: `waiting for a join token: ${why}` };
   return async () => {
     let token: string;
     try {
       token = (await readSmallText(source)).trim();
     } catch (error) {
-      return { event, isFinal: false, isLocal: true, message: `waiting for a join token: ${describeError(error)}` };
+      return waiting(describeError(error));
     }
-    if (token === '' || token === NO_TOKEN) {
-      return { event, isFinal: false, isLocal: true, message: `waiting for a join token: ${source} contains none` };
-    }
+    if (token === '' || token === NO_TOKEN) return waiting(`${source} contains none`);
     if (token === refused?.token) return refused.hindrance;
     const parsed = parseToken(token);
+    if (parsed.ok && applicant.isMember() && !applicant.mayMerge(parsed.token.clusterPrefix)) return null;
     const departure = await readDeparture(applicant.config.dataDir);
     let why: string;
     if (parsed.ok && departure?.joinedWith === parsed.token.id) {
@@ -135,8 +145,9 @@ function joiner(applicant: JoiningDaemon, source: string): () => Promise<Obstacl
           return { event, isFinal: false, message: why };
       }
     }
-    const message = `the token in ${source} is no longer valid: ${why}. Replace it with a new one from "n3xctl token create"`;
-    refused = { token, hindrance: { event, isFinal: false, isLocal: true, message } };
+    const isFinal = applicant.isMember();
+    const message = `the token in ${source} is no longer valid: ${why}. Replace it with a new one from "n3xctl token create"${isFinal ? ', and restart n3xd' : ''}`;
+    refused = { token, hindrance: { event, isFinal, isLocal: true, message } };
     return refused.hindrance;
   };
 }

@@ -4,16 +4,17 @@
  * A membership is the host's stored record that it belongs to one cluster. A {@link Member} is the running part of the
  * daemon that takes part in that cluster.
  */
-import { randomBytes, randomUUID } from 'node:crypto';
+import { randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { dirname, join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { ClusterRestoreRequest, ClusterRestoreView } from '@n3x/core/api/cluster-restore';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import { BOOTSTRAP_CONF_STATE, BOOTSTRAP_POSITION, bootstrapRecords, FIRST_HOST_ID } from '@n3x/core/machine/bootstrap';
-import { NEW_CLUSTER_SETTINGS } from '@n3x/core/model/cluster/cluster';
+import { SLOT_COUNT } from '@n3x/core/machine/vm/allocation';
+import { lineageOf, NEW_CLUSTER_SETTINGS } from '@n3x/core/model/cluster/cluster';
 import type { HostFacts } from '@n3x/core/model/host/host';
-import type { JoinOptions, RequestOptions } from '../api/calls/backend.ts';
+import type { ApiBackend, Joined, JoinOptions, RequestOptions } from '../api/calls/backend.ts';
 import { type FleetlockServer, startFleetlock } from '../api/fleetlock/server.ts';
 import { sendOwnRequest } from '../api/own-requests.ts';
 import { RemoteApi, situationOf } from '../api/remote/remote-api.ts';
@@ -40,6 +41,8 @@ import type { DataDirectory } from '../store/data-directory.ts';
 import type { ClusterMembership } from '../store/identity.ts';
 import { installedName } from '../store/installed.ts';
 import { addressFinder, clusterExits } from '../transport/host-links.ts';
+import type { JoiningHost } from '../transport/join-client.ts';
+import type { LanExit } from '../transport/lan-sockets.ts';
 import { PeerNode } from '../transport/node.ts';
 import { askStanding, serveStanding } from '../transport/standing.ts';
 import { AddressWatch } from './address-watch.ts';
@@ -49,10 +52,11 @@ import { becomeConfiguredMember } from './configured-membership.ts';
 import { serveProbes } from './diagnosis.ts';
 import { buildOptions, createDrivers, type Drivers } from './drivers.ts';
 import { type Fencing, openFenceDirectory } from './fencing.ts';
-import { findAndJoin } from './find-and-join.ts';
+import { findAndJoin, findAndMerge } from './find-and-join.ts';
 import type { Journal } from './journal.ts';
 import { removeHost, removeSelf } from './leaving.ts';
 import { type HostInfo, Member } from './member.ts';
+import { Merging } from './merging.ts';
 import { createDaemonMetrics, type DaemonMetrics } from './metrics.ts';
 
 /** Time limit in ms for another host's answer when this host joins or creates a cluster as configured. */
@@ -95,6 +99,9 @@ export class Daemon {
   #isChangingMembership = false;
   #stopping: Promise<void> | null = null;
   readonly #shutdown = new AbortController();
+  readonly #merging: Merging;
+  /** Why the token in the configuration does not take this host from its own cluster into another. */
+  #joinProblem: string | undefined;
 
   private constructor(
     parts: Drivers & { loaded: LoadedConfig; journal: Journal; data: DataDirectory; node: PeerNode },
@@ -130,6 +137,17 @@ export class Daemon {
     this.handOvers = new HandOvers(dirname(this.config.api.socket), (handOver) =>
       this.#member?.shell.handle({ type: 'handedOver', handOver }),
     );
+    this.#merging = new Merging({
+      data: this.#data,
+      driver: this.#vmDriver,
+      journal: this.#journal,
+      signal: this.#shutdown.signal,
+      config: () => this.config,
+      self: () => this.#applicant(),
+      ask: (...parts) => findAndMerge({ node: this.#node, exits: this.#exits() }, ...parts),
+      stopMember: () => this.#stopMember(),
+      startMember: (membership, stored) => this.#startMember(membership, stored),
+    });
     this.metrics = createDaemonMetrics(this, this.#data, this.#copyPace, () => this.#facts);
     this.#addresses = new AddressWatch(addressFinder(this.config, this.#node, this.#journal), (addresses) => {
       this.#journal.log('info', 'daemon.addressesChanged', { addresses });
@@ -167,7 +185,9 @@ export class Daemon {
       await daemon.disks.load();
       await daemon.tracing.refresh();
       await daemon.remote.refresh();
-      if (storedMembership !== undefined) await daemon.#startMember(storedMembership, data.stored);
+      await daemon.#merging.load();
+      if (storedMembership !== undefined && !daemon.#merging.isPending)
+        await daemon.#startMember(storedMembership, data.stored);
       await daemon.metrics.outlets.configure(config.metrics);
       const pools = config.pools.map(({ path }) => path);
       void migrateHostFiles({ layout: driver.layout, pools, member: () => daemon?.member?.view }, journal);
@@ -190,6 +210,7 @@ export class Daemon {
       await serveProbes(node, daemon, new DaemonBackend(daemon));
       daemon.#startMonitoring();
       await daemon.#becomeConfiguredMember();
+      daemon.#merging.keepTrying();
       return daemon;
     } catch (error) {
       await daemon?.metrics.outlets.close();
@@ -242,12 +263,18 @@ export class Daemon {
     return Math.floor((performance.now() - this.#startedAtMs) / 1000);
   }
 
+  /** What the join of this host waits for, while its own cluster is stopped for that. */
+  get joining(): string | undefined {
+    return this.#merging.pendingText;
+  }
+
   /** Returns the member. Throws when this host belongs to no cluster. */
   requireMember(): Member {
     if (this.#member !== null) return this.#member;
     throw new N3xError(
       ERROR_CODES.notInitialised,
-      `host ${this.config.name} belongs to no cluster yet: create one with "n3xctl cluster init", or join one with "n3xctl cluster join TOKEN"`,
+      this.joining ??
+        `host ${this.config.name} belongs to no cluster yet: create one with "n3xctl cluster init", or join one with "n3xctl cluster join TOKEN"`,
     );
   }
 
@@ -261,6 +288,7 @@ export class Daemon {
         clusterName,
         settings: NEW_CLUSTER_SETTINGS,
         macMask: randomBytes(3).readUIntBE(0, 3),
+        firstVmOrdinal: randomInt(1, SLOT_COUNT / 2),
         atMs: Date.now(),
         host: { name: this.config.name, uid: randomUUID(), peerId: this.peerId, ...this.#hostInfo() },
       });
@@ -277,15 +305,18 @@ export class Daemon {
 
   /**
    * Joins the cluster that created the token. A failed join changes nothing on this host, and a repeated join gets the
-   * same answer. A member may join the recovered version of its own cluster. Its VMs keep running meanwhile.
+   * same answer. A member may join the recovered version of its own cluster, and the only host of a cluster any other,
+   * with its objects. Its VMs keep running meanwhile.
    */
-  join(tokenText: string, options: JoinOptions): Promise<{ clusterId: string; hostId: number }> {
+  join(tokenText: string, options: JoinOptions): Promise<Joined> {
     return this.#changeMembership(async () => {
       const parsed = parseToken(tokenText);
       if (!parsed.ok) throw new N3xError(ERROR_CODES.tokenInvalid, parsed.message);
       const { token } = parsed;
       const former = this.#data.identity.cluster;
       if (former?.joinedWith === token.id) return { clusterId: former.clusterId, hostId: former.hostId };
+      const brings = !options.abandon && this.#isAlone && former?.clusterId.startsWith(token.clusterPrefix) === false;
+      if (brings || this.#merging.isPending) return await this.#merging.join(this.#member, tokenText, token);
       if (former !== undefined) {
         // With `abandon`, the user leaves the old cluster even if it still has a quorum.
         const hasQuorum = !options.abandon && this.#member?.shell.status.hasQuorum === true;
@@ -296,12 +327,12 @@ export class Daemon {
         });
       }
       const { name } = this.config;
-      const self = { uid: randomUUID(), name, ...this.#hostInfo(), addresses: this.addresses };
+      const self = this.#applicant();
       const accepted = await findAndJoin(
         this.#node,
         token,
         former === undefined ? self : { ...self, formerClusterId: former.clusterId },
-        this.config.listen.discovery ? clusterExits(this.config, this.addresses) : [],
+        this.#exits(),
         options.timeoutMs,
       );
       const { clusterId, hostId } = accepted;
@@ -339,8 +370,10 @@ export class Daemon {
     });
   }
 
-  /** Removes a host from the cluster. If it is this host, it forgets the cluster afterwards. */
-  async leave(host: string | undefined, options: RequestOptions): Promise<{ changed: boolean; index: number }> {
+  /** Removes a host from the cluster. If it is this host, it forgets the cluster afterwards, or cancels its merge. */
+  async leave(host: string | undefined, options: RequestOptions): ReturnType<ApiBackend['leave']> {
+    if (host === undefined && this.#merging.isPending)
+      return { changed: true, index: 0, notes: await this.#merging.cancel() };
     const member = this.requireMember();
     const name = host ?? member.membership.name;
     if (name !== member.membership.name) return await removeHost(member, name, options);
@@ -390,6 +423,7 @@ export class Daemon {
 
   async #stop(): Promise<void> {
     this.#shutdown.abort();
+    await this.#merging.stop();
     const member = this.#member;
     await member?.requestRestartLease(this.#journal);
     await member?.handOver();
@@ -438,6 +472,11 @@ export class Daemon {
       journal: this.#journal,
       addresses: this.addresses,
       isMember,
+      mayMerge: (clusterPrefix?: string) => this.#mayMerge(clusterPrefix),
+      report: (problem: string | undefined) => {
+        this.#joinProblem = problem;
+        this.#member?.tell(this.#hostInfo());
+      },
       join: (token: string) => this.join(token, { timeoutMs: JOIN_TIMEOUT_MS, abandon: false, signal }),
       init: (name: string) => this.init(name),
       ask: (address: string) => askStanding(this.#node, address, STANDING_TIMEOUT_MS),
@@ -470,6 +509,7 @@ export class Daemon {
         journal: this.#journal,
         nix: () => buildOptions(this.config).nix,
         ownPorts: () => configuredPorts(this.config),
+        isMerging: () => this.#merging.isUnderWay,
         rotateTls: () => this.remote.rotate(),
         onTunnel: (duplex, hostId) => this.#accept(duplex, { via: 'tunnel', hostId }),
         sendOwnRequest: (request, signal) => sendOwnRequest((...parts) => this.#accept(...parts), request, signal),
@@ -540,9 +580,50 @@ export class Daemon {
         ...this.#fencing.facts,
         ...this.#vmDriver.kept.facts,
         ...this.remote.facts,
+        ...(this.#joinProblem !== undefined && this.#isAlone && { joinProblem: this.#joinProblem }),
         sources: { nixpkgs, microvm },
       },
     };
+  }
+
+  /** What this host says about itself when it joins. */
+  #applicant(): JoiningHost {
+    const {
+      settings,
+      facts: { joinProblem: _, ...facts },
+    } = this.#hostInfo();
+    return { uid: randomUUID(), name: this.config.name, addresses: this.addresses, settings, facts };
+  }
+
+  /** The interfaces on which this host searches for members that have moved. */
+  #exits(): LanExit[] {
+    return this.config.listen.discovery ? clusterExits(this.config, this.addresses) : [];
+  }
+
+  /** Whether this host is the only one of its cluster. One that has just joined may still see an older state. */
+  get #isAlone(): boolean {
+    return this.#member?.view?.state.hostCount === 1;
+  }
+
+  /**
+   * Whether a token in the configuration may take this host into another cluster. It must have made its own, and be its
+   * only host. A token for an earlier version of that cluster is merely left over.
+   */
+  #mayMerge(clusterPrefix: string | undefined): boolean {
+    if (this.#merging.isUnderWay) return true;
+    const cluster = this.#member?.view?.state.cluster;
+    if (cluster === undefined || !this.#isAlone || this.#data.identity.cluster?.joinedWith !== undefined) return false;
+    return clusterPrefix === undefined || !lineageOf(cluster).some((id) => id.startsWith(clusterPrefix));
+  }
+
+  /** Stops the member, and leaves the host as it is. The loop ends before this returns. */
+  async #stopMember(): Promise<void> {
+    const member = this.#member;
+    this.#member = null;
+    member?.shell.stop();
+    await Promise.all([this.#volumes.abortCopies(), this.snapshots.abortFetches(), this.#images.abortWork()]);
+    await member?.stop();
+    this.#node.allowNonMembers(true);
   }
 
   /**
@@ -550,10 +631,7 @@ export class Daemon {
    * with the old membership.
    */
   async #changeCluster(membership: ClusterMembership): Promise<DataDirectory['stored']> {
-    const member = this.#member;
-    this.#member = null;
-    await Promise.all([this.#volumes.abortCopies(), this.snapshots.abortFetches(), this.#images.abortWork()]);
-    await member?.stop();
+    await this.#stopMember();
     try {
       return await this.#data.changeCluster(membership);
     } catch (error) {

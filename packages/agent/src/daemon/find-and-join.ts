@@ -2,10 +2,11 @@
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import { inOldestFormat } from '@n3x/core/host/vm/self-report';
 import type { JoinToken } from '@n3x/core/join/token';
-import { type JoiningHost, joinCluster } from '../transport/join-client.ts';
+import { askMembers, type JoiningHost, joinCluster } from '../transport/join-client.ts';
 import type { JoinAccepted } from '../transport/join-messages.ts';
 import { findMembers } from '../transport/lan-discovery.ts';
 import type { LanExit } from '../transport/lan-sockets.ts';
+import { MERGE, type MergeRequest } from '../transport/merge-messages.ts';
 import type { PeerNode } from '../transport/node.ts';
 
 /** Errors of a join that suggest that the members have moved. */
@@ -36,23 +37,41 @@ const joinEitherRelease: typeof joinCluster = async (node, token, host, timeoutM
   }
 };
 
-/**
- * Like `joinCluster`. When no member is reachable, it searches for the members' current addresses on the local networks
- * of the interfaces in `exits`, and tries those.
- */
-export async function findAndJoin(
+/** Where a host looks for the members of a token. */
+interface Search {
+  readonly node: PeerNode;
+  /** The interfaces on whose local networks it searches. */
+  readonly exits: readonly LanExit[];
+}
+
+/** Runs `ask`. When no member is reachable, it searches for the members' current addresses, and tries those. */
+async function withFoundMembers<Answer>(
+  { node, exits }: Search,
+  token: JoinToken,
+  ask: (token: JoinToken) => Promise<Answer>,
+): Promise<Answer> {
+  try {
+    return await ask(token);
+  } catch (error) {
+    if (exits.length === 0 || !(error instanceof N3xError) || !MOVED_ERROR_CODES.has(error.code)) throw error;
+    const addresses = await findMembers(token, node.peerId, exits);
+    if (addresses.length === 0) throw error;
+    return await ask({ ...token, addresses });
+  }
+}
+
+/** Like `joinCluster`, also with members that have moved. */
+export function findAndJoin(
   node: PeerNode,
   token: JoinToken,
   host: JoiningHost,
   exits: readonly LanExit[],
   timeoutMs: number | undefined,
 ): Promise<JoinAccepted> {
-  try {
-    return await joinEitherRelease(node, token, host, timeoutMs);
-  } catch (error) {
-    if (exits.length === 0 || !(error instanceof N3xError) || !MOVED_ERROR_CODES.has(error.code)) throw error;
-    const addresses = await findMembers(token, node.peerId, exits);
-    if (addresses.length === 0) throw error;
-    return await joinEitherRelease(node, { ...token, addresses }, host, timeoutMs);
-  }
+  return withFoundMembers({ node, exits }, token, (found) => joinEitherRelease(node, found, host, timeoutMs));
+}
+
+/** Sends a request of a merge, also to members that have moved. */
+export function findAndMerge(search: Search, token: JoinToken, request: MergeRequest, timeoutMs: number) {
+  return withFoundMembers(search, token, (found) => askMembers(search.node, found, MERGE, request, timeoutMs));
 }

@@ -16,13 +16,19 @@ import type { Cluster } from '@n3x/core/model/cluster/cluster';
 import type { HostRole } from '@n3x/core/model/host/host';
 import type { RequestOptions } from '../api/calls/backend.ts';
 import { N3X_VERSION } from '../base/version.ts';
-import type { JoinRequest, JoinResponse } from '../transport/join-messages.ts';
+import { type Admitter, issueTicket, redeemTicket, withTicketEnded } from '../merge/admission.ts';
+import type { OpenSecret } from '../merge/secret-digests.ts';
+import type { JoinAccepted, JoinRequest, JoinResponse } from '../transport/join-messages.ts';
 import { hashTokenSecret } from '../transport/join-server.ts';
+import type { MergeAnswer, MergeRequest } from '../transport/merge-messages.ts';
 import { provenFormerKeys } from '../transport/succession.ts';
 import type { LoopShell } from './loop-shell.ts';
 
 /** Time limit in ms for the cluster's decision on a join. */
 const JOIN_DECISION_MS = 8_000;
+
+/** Time limit in ms for the request of a merge to arrive, and again for its answer. */
+export const MERGE_STEP_MS = 20_000;
 
 /**
  * Maximum number of hosts, which is the size of the largest cluster that was measured. Simultaneous joins may exceed it
@@ -33,13 +39,10 @@ const HOSTS_MAX = 1_000;
 /** The command format from which a host can read the marks that a recovery leaves in the state. */
 const RECOVERY_FIELDS_SINCE = 9;
 
-/** Decides through the log whether a host may join. That also uses up the token, exactly once. */
-export async function acceptJoin(
-  shell: Pick<LoopShell, 'state' | 'command'> & { readonly status: Pick<LoopShell['status'], 'confState'> },
-  request: JoinRequest,
-  peerId: string,
-): Promise<JoinResponse> {
-  const { cluster } = shell.state;
+type JoiningShell = Pick<LoopShell, 'state' | 'command'> & { readonly status: Pick<LoopShell['status'], 'confState'> };
+
+/** Returns the cluster. Throws unless it is the one of the request's token. */
+function requireCluster({ cluster }: ClusterState, request: Pick<JoinRequest, 'clusterPrefix'>): Cluster {
   if (cluster === undefined)
     throw new N3xError(ERROR_CODES.notInitialised, 'this member has no state yet: try again in a moment');
   if (!cluster.id.startsWith(request.clusterPrefix)) {
@@ -48,6 +51,19 @@ export async function acceptJoin(
       `the member in the token now belongs to cluster ${cluster.id}, but the token is for ${request.clusterPrefix}...: create a new token`,
     );
   }
+  return cluster;
+}
+
+/** Throws if the cluster is full, unless it has the host with this key already. */
+function requireRoom(state: ClusterState, peerId: string): void {
+  if (state.hostCount < HOSTS_MAX || state.hostByPeer(peerId) !== undefined) return;
+  const message = `the cluster has ${state.hostCount} hosts, and n3x is measured only up to ${HOSTS_MAX}: remove a host, or create a second cluster`;
+  throw new N3xError(ERROR_CODES.refused, message);
+}
+
+/** Decides through the log whether a host may join. That also uses up the token, exactly once. */
+export async function acceptJoin(shell: JoiningShell, request: JoinRequest, peerId: string): Promise<JoinResponse> {
+  const cluster = requireCluster(shell.state, request);
   const { formerClusterId } = request;
   if (formerClusterId !== undefined && !hasSuperseded(cluster, formerClusterId)) {
     throw new N3xError(
@@ -73,10 +89,7 @@ export async function acceptJoin(
   // A host that has replaced its key may still be on record under an earlier key. It is then no additional host.
   const provenKeys = await provenFormerKeys(peerId, request.formerKeys ?? []);
   const formerPeerId = provenKeys.find((key) => shell.state.hostByPeer(key) !== undefined);
-  if (shell.state.hostCount >= HOSTS_MAX && shell.state.hostByPeer(formerPeerId ?? peerId) === undefined) {
-    const message = `the cluster has ${shell.state.hostCount} hosts, and n3x is measured only up to ${HOSTS_MAX}: remove a host, or create a second cluster`;
-    throw new N3xError(ERROR_CODES.refused, message);
-  }
+  requireRoom(shell.state, formerPeerId ?? peerId);
   const result = await shell.command(
     {
       type: 'hostJoin',
@@ -92,7 +105,10 @@ export async function acceptJoin(
     },
     { requestId: `join.${randomUUID()}`, timeoutMs: JOIN_DECISION_MS, signal: new AbortController().signal },
   );
-  const hostId = Number(result.values?.['hostId']);
+  return acceptance(shell, cluster, Number(result.values?.['hostId']));
+}
+
+function acceptance(shell: JoiningShell, cluster: Cluster, hostId: number): JoinAccepted {
   // Leave out the agents that get the log through a relay. A thousand hosts would not fit into the answer, and the new
   // one needs only the servers.
   const { relayed } = topologyOf(shell.state, shell.status.confState, DEFAULT_LOOP_OPTIONS.directHosts);
@@ -100,6 +116,38 @@ export async function acceptJoin(
     .filter(({ id }) => !relayed.has(id))
     .map(({ id, peerId, addresses }) => ({ id, peerId, addresses }));
   return { ok: true, clusterId: cluster.id, hostId, peers };
+}
+
+/** The refusal of a host that is about to give up its cluster. Two that join each other would otherwise wait forever. */
+export function mergingError(): N3xError {
+  return new N3xError(ERROR_CODES.refused, 'the host in the token is joining another cluster: create a token there');
+}
+
+/** Answers either request of a host that joins with the objects of its own cluster. */
+export async function acceptMerge(
+  shell: JoiningShell & Pick<LoopShell, 'readBarrier'>,
+  openSecret: OpenSecret,
+  request: MergeRequest,
+  peerId: string,
+): Promise<MergeAnswer> {
+  const limits = { timeoutMs: JOIN_DECISION_MS, signal: new AbortController().signal };
+  await shell.readBarrier(limits);
+  const { ticket, clusterPrefix } = request;
+  // The cluster of the token had a single host when it merged, so it has admitted nobody.
+  if (shell.state.cluster?.merges?.some(({ clusters }) => clusters.at(-1)?.id.startsWith(clusterPrefix))) {
+    const message = 'the cluster of the token has joined another one: create a new token';
+    throw withTicketEnded({ code: ERROR_CODES.tokenInvalid, message });
+  }
+  const cluster = requireCluster(shell.state, request);
+  const member: Admitter = {
+    state: () => shell.state,
+    propose: async (command) => (await shell.command(command, { ...limits, requestId: `join.${randomUUID()}` })).index,
+    openSecret,
+  };
+  if (ticket !== undefined)
+    return acceptance(shell, cluster, await redeemTicket(member, { ...request, ticket }, peerId));
+  requireRoom(shell.state, peerId);
+  return { ok: true, clusterId: cluster.id, ticket: await issueTicket(member, request, peerId) };
 }
 
 /** Whether `cluster` is the result of a recovery or restore of the cluster with the id `former`. */

@@ -106,6 +106,11 @@ export class LoopShell implements ClientPort {
     return this.#loop.status;
   }
 
+  /** Whether no driver is performing an action for the loop. */
+  get isIdle(): boolean {
+    return this.#loop.isIdle;
+  }
+
   /** Progress of the longer lease that the input `restarting` requests. */
   get restartLease(): RestartLeaseState {
     return this.#loop.restartLease;

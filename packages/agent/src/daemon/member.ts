@@ -16,6 +16,7 @@ import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import type { HostFacts, HostSettings } from '@n3x/core/model/host/host';
 import { hasKvm } from '@n3x/core/model/host/host';
+import type { Secret } from '@n3x/core/model/secret/secret';
 import type { DriverPort, ObservedVm } from '@n3x/core/ports/driver';
 import type { FencePort } from '@n3x/core/ports/fence';
 import type { SnapshotPort } from '@n3x/core/ports/snapshots';
@@ -57,14 +58,16 @@ import type { ClusterMembership } from '../store/identity.ts';
 import type { Stored } from '../store/level-store.ts';
 import { CopyStreams } from '../transport/copy-streams.ts';
 import { clusterExits, storageFinder } from '../transport/host-links.ts';
+import { JOIN } from '../transport/join-messages.ts';
 import { JoinServer } from '../transport/join-server.ts';
 import { LanDiscovery } from '../transport/lan-discovery.ts';
 import { Libp2pTransport } from '../transport/libp2p-transport.ts';
 import { HISTORY_PROTOCOL, MemberStreams, STORE_PROTOCOL, TUNNEL_PROTOCOL } from '../transport/member-streams.ts';
+import { MERGE } from '../transport/merge-messages.ts';
 import type { PeerNode } from '../transport/node.ts';
 import { Contacts } from './contacts.ts';
 import { trackCommandFormat } from './data-format.ts';
-import { acceptJoin, hasSuperseded } from './joining.ts';
+import { acceptJoin, acceptMerge, hasSuperseded, MERGE_STEP_MS, mergingError } from './joining.ts';
 import type { Journal } from './journal.ts';
 import { KeyKeeper } from './key-keeper.ts';
 import { LoopShell } from './loop-shell.ts';
@@ -97,6 +100,8 @@ export interface MemberComponents {
   nix(): NixOptions;
   /** The ports that the configuration now gives to n3xd. */
   readonly ownPorts: () => readonly number[];
+  /** Whether this host is about to join another cluster. */
+  isMerging(): boolean;
   /** Switches to the next TLS key. */
   rotateTls(): Promise<unknown>;
   /** Called when another member opens a tunnel to this host's API server. */
@@ -125,7 +130,7 @@ export class Member {
   readonly #storeStreams: MemberStreams;
   readonly #historyStreams: MemberStreams;
   readonly history: UsageHistory;
-  readonly #joins: JoinServer;
+  readonly #joins: readonly { start(): Promise<void>; stop(): Promise<void> }[];
   readonly #rekeying: Rekeying;
   readonly #keyKeeper: KeyKeeper;
   readonly #losses: LossRecorder;
@@ -307,11 +312,25 @@ export class Member {
       processes: driver.processes,
       open: (hostId) => this.#historyStreams.open(hostId),
     });
-    this.#joins = new JoinServer({
-      node,
-      log,
-      handle: (request, peerId) => components.audit.noteJoin(request.name, acceptJoin(this.shell, request, peerId)),
-    });
+    const admit = <Answer>(name: string, decide: () => Promise<Answer>) =>
+      components.audit.noteJoin(name, components.isMerging() ? Promise.reject(mergingError()) : decide());
+    const openSecret = async (secret: Secret) => (await this.secrets.keyring()).open(secret);
+    this.#joins = [
+      new JoinServer({
+        protocol: JOIN,
+        node,
+        log,
+        handle: (request, peerId) => admit(request.name, () => acceptJoin(this.shell, request, peerId)),
+      }),
+      new JoinServer({
+        protocol: MERGE,
+        node,
+        log,
+        requestMs: MERGE_STEP_MS,
+        answerMs: MERGE_STEP_MS,
+        handle: (request, peerId) => admit(request.name, () => acceptMerge(this.shell, openSecret, request, peerId)),
+      }),
+    ];
     this.#losses = new LossRecorder({ hostId: membership.hostId, shell: this.shell, journal });
     this.#keyKeeper = new KeyKeeper({
       hostId: membership.hostId,
@@ -404,7 +423,7 @@ export class Member {
     await member.#volumeStreams.start();
     await member.#storeStreams.start();
     await member.#historyStreams.start();
-    await member.#joins.start();
+    for (const server of member.#joins) await server.start();
     member.tell(info);
     member.backups.start();
     member.files.start();
@@ -434,10 +453,11 @@ export class Member {
     this.#discovery?.moved(addresses);
   }
 
-  /** The cluster's state and this host's id. Undefined until this host has a state. */
+  /** The cluster's state and this host's id. Undefined until the state is as new as this host's join. */
   get view(): ReturnType<MemberView> {
     const { state } = this.shell;
-    return state.cluster === undefined ? undefined : { state, hostId: this.membership.hostId };
+    const { hostId } = this.membership;
+    return hostId < (state.cluster?.nextHostId ?? 0) ? { state, hostId } : undefined;
   }
 
   /** Whether the other members say that this host is no longer a member. */
@@ -558,7 +578,7 @@ export class Member {
     await this.secrets.stop();
     await this.networks.close();
     this.#discovery?.stop();
-    await this.#joins.stop();
+    for (const server of this.#joins) await server.stop();
     this.#volumeServer.close();
     await this.#volumeStreams.stop();
     await this.#storeStreams.stop();

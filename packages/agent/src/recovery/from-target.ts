@@ -8,6 +8,7 @@ import { PassThrough } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import type { ClusterRestoreRequest, ClusterRestoreView } from '@n3x/core/api/cluster-restore';
 import { N3xError } from '@n3x/core/base/errors';
+import { withMergedBackups } from '@n3x/core/machine/backup/merged';
 import { chooseState, statesText } from '@n3x/core/machine/backup/saved-states';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import type { Listing, SavedState } from '@n3x/core/model/backup/stored-backup';
@@ -190,6 +191,7 @@ export async function planRestore(
   // without them anyway.
   const withDisks = new Set([...state.vms()].filter(leavesDataBehind).map(({ name }) => name));
   const held = [...(await vmsWithoutData(state, config))].filter(([name]) => withDisks.has(name));
+  const { stored, templates } = withMergedBackups(state.cluster, listing);
   const renewed = renew(state, {
     clusterId,
     cause: 'restored',
@@ -200,7 +202,7 @@ export async function planRestore(
     keepStopped: new Map(held),
     secrets: secrets?.rescued,
     totalLoss: {
-      source: { settings, recipient: key.recipient, stored: listing.stored, templates: listing.templates },
+      source: { settings, recipient: key.recipient, stored, templates },
       state: saved.id,
       keepsPlace,
       isAlone: request.stateOnly !== true,

@@ -7,6 +7,7 @@
  * | `identity.json` | the host's key and its membership, see `identity.ts`                          |
  * | `name`, `join-token` | from the installer, see `installed.ts`                                   |
  * | `left.json`     | the cluster that the host left last, see `departure.ts`                       |
+ * | `merge.json`    | a merge that has begun, see `../merge/pending.ts`                             |
  * | `switch.json`   | the name of the membership's fencing watchdog, see `watchdog-name.ts`         |
  * | `kvm.json`      | whether KVM was seen to work since the machine's boot; may be deleted at any time |
  * | `disks.json`    | the last health of disks with a problem; may be deleted at any time          |
@@ -80,6 +81,8 @@ export interface DataDirectory {
   readonly stored: StoredState;
   /** Frees the memory of {@link stored}, which must not be read afterwards. */
   releaseStored(): void;
+  /** Reads the store again, after its pending writes. Nothing may write meanwhile. Throws N3X_STORAGE. */
+  reload(): Promise<StoredState>;
   readonly identity: Identity;
   readonly privateKey: PrivateKey;
   /** Whether `FORMAT` keeps out the builds that cannot share a cluster with this one. */
@@ -213,6 +216,12 @@ class OpenDataDirectory implements DataDirectory {
 
   releaseStored(): void {
     this.#stored = undefined;
+  }
+
+  async reload(): Promise<StoredState> {
+    await this.#store.writeNow({});
+    this.#stored = await this.#store.load();
+    return this.#stored;
   }
 
   get identity(): Identity {

@@ -8,7 +8,6 @@ import { z } from 'zod';
 import { writeFileAtomically } from '../base/atomic-file.ts';
 import { readFile } from '../base/disk.ts';
 import { unlessCode } from '../base/files.ts';
-import type { ClusterMembership } from './identity.ts';
 
 const FILE = 'left.json';
 const FILE_MODE = 0o600;
@@ -22,7 +21,7 @@ const departureSchema = z.object({
 export type Departure = z.infer<typeof departureSchema>;
 
 /** Records a departure durably. Call it before giving up the membership. Rejects with the system's error. */
-export async function noteDeparture(dataDir: string, membership: ClusterMembership): Promise<void> {
+export async function noteDeparture(dataDir: string, membership: Departure): Promise<void> {
   const { clusterId, joinedWith } = membership;
   const departure: Departure = { clusterId, ...(joinedWith === undefined ? {} : { joinedWith }) };
   await writeFileAtomically(join(dataDir, FILE), `${JSON.stringify(departure)}\n`, FILE_MODE);

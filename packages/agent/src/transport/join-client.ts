@@ -6,14 +6,14 @@ import type { JoinToken } from '@n3x/core/join/token';
 import { dialAll } from './approaches.ts';
 import { errorText } from './error-text.ts';
 import {
+  type Answered,
+  JOIN,
   JOIN_VERSION,
   type JoinAccepted,
+  type JoinProtocol,
   type JoinRequest,
-  type JoinResponse,
-  joinResponseSchema,
-  MAX_JOIN_BYTES,
+  joinRefusalSchema,
 } from './join-messages.ts';
-import { JOIN_PROTOCOL } from './join-server.ts';
 import { jsonExchange } from './json-exchange.ts';
 import type { PeerNode } from './node.ts';
 
@@ -41,23 +41,37 @@ const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
   ERROR_CODES.forbidden,
 ]);
 
-/**
- * Asks the members in the token to accept this host, one at a time, in the order in which they answer at any of their
- * addresses. Repeating this after a failure is safe, since the same host gets the same answer. `timeoutMs` applies to
- * each member. Throws {@link N3xError}: `N3X_UNREACHABLE` with each address and its error, `N3X_IDENTITY` when other
- * peers answered than the named ones, `N3X_VERSION`, or an error from the cluster such as `N3X_TOKEN_USED`.
- */
-export async function joinCluster(
+/** The part of a request that comes from the token. */
+export function credentialsOf({ id: tokenId, secret, clusterPrefix }: JoinToken) {
+  return { version: JOIN_VERSION, tokenId, secret, clusterPrefix } as const;
+}
+
+/** Asks the members in the token to accept this host. Throws like {@link askMembers}. */
+export function joinCluster(
   node: PeerNode,
   token: JoinToken,
   host: JoiningHost,
   timeoutMs = 15_000,
 ): Promise<JoinAccepted> {
-  const { id: tokenId, secret, clusterPrefix } = token;
   // A host that joins a recovered version of its cluster sends its former keys, since that may know it by one of them.
   const { formerKeys } = node;
   const keyProof = host.formerClusterId === undefined || formerKeys.length === 0 ? {} : { formerKeys };
-  const request: JoinRequest = { version: JOIN_VERSION, tokenId, secret, clusterPrefix, ...host, ...keyProof };
+  return askMembers(node, token, JOIN, { ...credentialsOf(token), ...host, ...keyProof }, timeoutMs);
+}
+
+/**
+ * Sends a request to the members in the token, one at a time, in the order in which they answer at any of their
+ * addresses. Repeating this after a failure is safe, since the same host gets the same answer. `timeoutMs` applies to
+ * each member. Throws {@link N3xError}: `N3X_UNREACHABLE` with each address and its error, `N3X_IDENTITY` when other
+ * peers answered than the named ones, `N3X_VERSION`, or an error from the cluster such as `N3X_TOKEN_USED`.
+ */
+export async function askMembers<Request, Answer extends { readonly ok: true; readonly clusterId: string }>(
+  node: PeerNode,
+  token: JoinToken,
+  protocol: JoinProtocol<Request, Answer>,
+  request: Request,
+  timeoutMs: number,
+): Promise<Answer> {
   // Accept any member of the token at any of its addresses, because addresses may have changed hands since.
   const members = new Set(token.addresses.map(({ peerId }) => peerId));
   const addresses = token.addresses.map(({ address }) => address);
@@ -77,7 +91,7 @@ export async function joinCluster(
     }
     if (asked.has(peerId)) continue;
     asked.add(peerId);
-    const result = await requestJoin(found.connection, address, request, timeoutMs);
+    const result = await requestJoin(found.connection, address, protocol, request, timeoutMs);
     if (!('ok' in result)) {
       failed.push(result);
       continue;
@@ -98,25 +112,27 @@ export async function joinCluster(
 }
 
 /** Sends the request to one member. Returns its answer, or the failure if no valid answer arrives. */
-async function requestJoin(
+async function requestJoin<Request, Answer>(
   connection: Connection,
   address: string,
-  request: JoinRequest,
+  protocol: JoinProtocol<Request, Answer>,
+  request: Request,
   timeoutMs: number,
-): Promise<JoinResponse | FailedAddress> {
+): Promise<Answered<Answer> | FailedAddress> {
   const control = new AbortController();
   const timer = setTimeout(() => control.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
   try {
-    const stream = await connection.newStream([JOIN_PROTOCOL], { signal: control.signal });
-    const exchange = jsonExchange(stream, MAX_JOIN_BYTES);
+    const stream = await connection.newStream([protocol.name], { signal: control.signal });
+    const exchange = jsonExchange(stream, protocol.maxBytes);
     control.signal.addEventListener('abort', () => exchange.abort(new Error('no answer in time')), { once: true });
     exchange.send(request);
-    const response = joinResponseSchema.safeParse(await exchange.receive());
+    const response = await exchange.receive();
     await exchange.close();
-    if (!response.success) {
-      return { address, code: ERROR_CODES.version, message: 'this version does not understand the answer' };
-    }
-    return response.data.ok ? response.data : { ok: false, error: toErrorBody(response.data.error) };
+    const refusal = joinRefusalSchema.safeParse(response);
+    if (refusal.success) return { ok: false, error: toErrorBody(refusal.data.error) };
+    const answer = protocol.answer.safeParse(response);
+    if (answer.success) return answer.data;
+    return { address, code: ERROR_CODES.version, message: 'this version does not understand the answer' };
   } catch (error) {
     return { address, code: codeOf(error), message: errorText(error) };
   } finally {

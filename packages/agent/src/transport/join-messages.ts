@@ -53,27 +53,47 @@ const codes = Object.values(ERROR_CODES) as [ErrorCode, ...ErrorCode[]];
 
 const peerSchema = z.strictObject({ id: z.int().min(1), peerId: z.string().min(1).max(128), addresses });
 
-/** A member's answer to a host that asks to join. */
-export const joinResponseSchema = z.discriminatedUnion('ok', [
-  z.strictObject({
-    ok: z.literal(true),
-    clusterId: z.string().regex(/^[0-9a-f]{32}$/),
-    hostId: z.int().min(1),
-    /** Members to connect to. May include the new host itself. */
-    peers: z.array(peerSchema).min(1).max(4_096),
+/** A member's answer to a host that it admits. */
+export const joinAcceptedSchema = z.strictObject({
+  ok: z.literal(true),
+  clusterId: z.string().regex(/^[0-9a-f]{32}$/),
+  hostId: z.int().min(1),
+  /** Members to connect to. May include the new host itself. */
+  peers: z.array(peerSchema).min(1).max(4_096),
+});
+
+/** A member's answer to a host that it refuses. */
+export const joinRefusalSchema = z.strictObject({
+  ok: z.literal(false),
+  error: z.strictObject({
+    code: z.enum(codes),
+    message: z.string().max(2_048),
+    details: z.record(z.string(), z.unknown()).optional(),
   }),
-  z.strictObject({
-    ok: z.literal(false),
-    error: z.strictObject({
-      code: z.enum(codes),
-      message: z.string().max(2_048),
-      details: z.record(z.string(), z.unknown()).optional(),
-    }),
-  }),
-]);
+});
 
 /** The answer to an accepted host. */
-export type JoinAccepted = Extract<z.infer<typeof joinResponseSchema>, { ok: true }>;
+export type JoinAccepted = z.infer<typeof joinAcceptedSchema>;
+
+/** A protocol that a host with a join token speaks to a member: one request, and its answer or a refusal. */
+export interface JoinProtocol<Request, Answer> {
+  readonly name: string;
+  /** Maximum length of a message in either direction. */
+  readonly maxBytes: number;
+  readonly request: z.ZodType<Request>;
+  readonly answer: z.ZodType<Answer>;
+}
+
+/** The protocol of a host that brings nothing. */
+export const JOIN: JoinProtocol<JoinRequest, JoinAccepted> = {
+  name: '/n3x/join/1',
+  maxBytes: MAX_JOIN_BYTES,
+  request: joinRequestSchema,
+  answer: joinAcceptedSchema,
+};
+
+/** An answer, or a refusal. */
+export type Answered<Answer> = Answer | { readonly ok: false; readonly error: ErrorBody };
 
 /** The answer to a join. */
-export type JoinResponse = JoinAccepted | { readonly ok: false; readonly error: ErrorBody };
+export type JoinResponse = Answered<JoinAccepted>;

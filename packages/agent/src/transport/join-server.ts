@@ -5,28 +5,19 @@ import { ERROR_CODES, type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import { WireError } from '@n3x/core/wire/wire-error';
 import { RateLimit } from '../base/rate-limit.ts';
 import { asError, errorText } from './error-text.ts';
-import {
-  JOIN_VERSION,
-  type JoinRequest,
-  type JoinResponse,
-  joinRequestSchema,
-  joinVersionSchema,
-  MAX_JOIN_BYTES,
-} from './join-messages.ts';
+import { type Answered, JOIN_VERSION, type JoinProtocol, joinVersionSchema } from './join-messages.ts';
 import { jsonExchange } from './json-exchange.ts';
 import type { Log, PeerNode } from './node.ts';
 
-/** Protocol of joining. */
-export const JOIN_PROTOCOL = '/n3x/join/1';
-
-export interface JoinServerOptions {
+export interface JoinServerOptions<Request, Answer> {
+  readonly protocol: JoinProtocol<Request, Answer>;
   readonly node: PeerNode;
   readonly log: Log;
   /**
    * Decides about a request. An {@link N3xError} reaches the joining host unchanged, and any other error as
    * `N3X_INTERNAL`.
    */
-  handle(request: JoinRequest, peerId: string): Promise<JoinResponse>;
+  handle(request: Request, peerId: string): Promise<Answered<Answer>>;
   /** Maximum number of joins from one address within `windowMs`. */
   readonly maxPerWindow?: number;
   readonly windowMs?: number;
@@ -42,11 +33,11 @@ export function hashTokenSecret(secret: string): string {
 }
 
 /** Answers joining hosts, from {@link start} to {@link stop}. */
-export class JoinServer {
-  readonly #options: JoinServerOptions;
+export class JoinServer<Request, Answer extends { readonly ok: true }> {
+  readonly #options: JoinServerOptions<Request, Answer>;
   readonly #limit: RateLimit;
 
-  constructor(options: JoinServerOptions) {
+  constructor(options: JoinServerOptions<Request, Answer>) {
     this.#options = options;
     this.#limit = new RateLimit(options.maxPerWindow ?? 30, options.windowMs ?? 10_000);
   }
@@ -55,7 +46,7 @@ export class JoinServer {
   async start(): Promise<void> {
     const { node, log } = this.#options;
     await node.serve(
-      JOIN_PROTOCOL,
+      this.#options.protocol.name,
       (stream, connection) => {
         this.#serve(stream, connection).catch((error: unknown) => {
           log('warn', 'join.failed', { peerId: connection.remotePeer.toString(), problem: errorText(error) });
@@ -69,12 +60,12 @@ export class JoinServer {
 
   async stop(): Promise<void> {
     this.#options.node.allowNonMembers(false);
-    await this.#options.node.unserve(JOIN_PROTOCOL);
+    await this.#options.node.unserve(this.#options.protocol.name);
   }
 
   async #serve(stream: Stream, connection: Connection): Promise<void> {
     const { log, requestMs = 5_000 } = this.#options;
-    const exchange = jsonExchange(stream, MAX_JOIN_BYTES);
+    const exchange = jsonExchange(stream, this.#options.protocol.maxBytes);
     const peerId = connection.remotePeer.toString();
     const timer = setTimeout(() => exchange.abort(new Error('no request in time')), requestMs);
     let request: unknown;
@@ -88,13 +79,14 @@ export class JoinServer {
       clearTimeout(timer);
     }
     const response = await this.#answer(request, connection);
-    if (response.ok) log('info', 'join.accepted', { peerId, hostId: response.hostId });
-    else log('warn', 'join.refused', { peerId, code: response.error.code, message: response.error.message });
+    if (!response.ok)
+      log('warn', 'join.refused', { peerId, code: response.error.code, message: response.error.message });
+    else if ('hostId' in response) log('info', 'join.accepted', { peerId, hostId: Number(response.hostId) });
     exchange.send(response);
     await exchange.close();
   }
 
-  async #answer(request: unknown, connection: Connection): Promise<JoinResponse> {
+  async #answer(request: unknown, connection: Connection): Promise<Answered<Answer>> {
     const remoteIp = connection.remoteAddr.getComponents()[0]?.value ?? '';
     if (!this.#limit.take(remoteIp, performance.now())) {
       return refusal(ERROR_CODES.overloaded, 'too many join requests from this address; try again later');
@@ -104,7 +96,7 @@ export class JoinServer {
       const theirs = version.data.version;
       return refusal(ERROR_CODES.version, `the host uses join version ${theirs}, but this member uses ${JOIN_VERSION}`);
     }
-    const parsed = joinRequestSchema.safeParse(request);
+    const parsed = this.#options.protocol.request.safeParse(request);
     if (!parsed.success) {
       const issue = parsed.error.issues[0];
       const where = issue?.path.join('.') ?? '';
@@ -113,9 +105,9 @@ export class JoinServer {
     return await this.#decide(parsed.data, connection.remotePeer.toString());
   }
 
-  async #decide(request: JoinRequest, peerId: string): Promise<JoinResponse> {
+  async #decide(request: Request, peerId: string): Promise<Answered<Answer>> {
     const { handle, log, answerMs = 10_000 } = this.#options;
-    const timeout = Promise.withResolvers<JoinResponse>();
+    const timeout = Promise.withResolvers<Answered<Answer>>();
     const timer = setTimeout(
       () => timeout.resolve(refusal(ERROR_CODES.timeout, 'the cluster did not decide in time; try again')),
       answerMs,
@@ -132,6 +124,6 @@ export class JoinServer {
   }
 }
 
-function refusal(code: ErrorBody['code'], message: string): JoinResponse {
+function refusal(code: ErrorBody['code'], message: string): Answered<never> {
   return { ok: false, error: { code, message } };
 }

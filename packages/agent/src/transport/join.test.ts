@@ -2,8 +2,8 @@ import { N3xError } from '@n3x/core/base/errors';
 import { encodeToken, type JoinToken, makeToken, parseToken } from '@n3x/core/join/token';
 import t from 'tap';
 import { type JoiningHost, joinCluster } from './join-client.ts';
-import type { JoinRequest, JoinResponse } from './join-messages.ts';
-import { hashTokenSecret, JOIN_PROTOCOL, JoinServer, type JoinServerOptions } from './join-server.ts';
+import { JOIN, type JoinAccepted, type JoinRequest, type JoinResponse } from './join-messages.ts';
+import { hashTokenSecret, JoinServer, type JoinServerOptions } from './join-server.ts';
 import { type LoopbackNode, loopbackNode, stopAll, TEST_CLUSTER, until } from './test-loopback.ts';
 
 const HOST: JoiningHost = {
@@ -42,10 +42,11 @@ function at(member: LoopbackNode): { address: string; peerId: string } {
 
 async function member(
   handle: (request: JoinRequest, peerId: string) => Promise<JoinResponse>,
-  options: Partial<JoinServerOptions> = {},
-): Promise<LoopbackNode & { server: JoinServer }> {
+  options: Partial<JoinServerOptions<JoinRequest, JoinAccepted>> = {},
+): Promise<LoopbackNode & { server: JoinServer<JoinRequest, JoinAccepted> }> {
   const base = await loopbackNode();
   const server = new JoinServer({
+    protocol: JOIN,
     node: base.node,
     log: (level, event, fields) => base.lines.push({ level, event, fields }),
     handle,
@@ -183,7 +184,7 @@ t.test('requests that are none: not JSON, of another version, with wrong fields,
   t.teardown(() => stopAll(one, joining));
   const exchange = async (payload: Uint8Array, announced = payload.length): Promise<string> => {
     const connection = await joining.node.connect(one.node.peerId, one.node.addresses(), signal());
-    const stream = await connection.newStream([JOIN_PROTOCOL], { signal: signal() });
+    const stream = await connection.newStream([JOIN.name], { signal: signal() });
     let answer = '';
     let over = false;
     stream.addEventListener('message', ({ data }) => {

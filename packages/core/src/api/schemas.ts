@@ -290,6 +290,8 @@ export const localStatusSchema = z.object({
   overloaded: z.literal(true).optional(),
   /** On an agent of a large cluster: the server that is its relay. */
   relay: z.string().optional(),
+  /** Set while its own cluster is stopped, because it joins another with its objects: what it waits for. */
+  joining: z.string().optional(),
 });
 /** The host that answers. */
 export type LocalStatus = z.infer<typeof localStatusSchema>;
@@ -374,6 +376,7 @@ export const membershipResponseSchema = z.object({
   clusterName: z.string(),
   hostId: z.int(),
   name: z.string(),
+  ...noteShape,
 });
 
 /** Body of `POST /v1/tokens`. */

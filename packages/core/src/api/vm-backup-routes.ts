@@ -36,7 +36,7 @@ export const backupViewSchema = z.object({
   clusterId: z.string(),
   /** When its data was captured. */
   atMs: z.number(),
-  /** The log index of its job. Absent if an early release has made it. */
+  /** The log index of its job, or of the merge that brought it. Absent if an early release has made it. */
   order: z.int().optional(),
   /** Null for a backup that a user asked for. No retention deletes those. */
   schedule: z.string().nullable(),

@@ -35,8 +35,8 @@ export class Arrivals {
   plan(state: ClusterState, nowMs: number): Decision[] {
     const decisions: Decision[] = [];
     const awaited = new Set<NodeId>();
-    for (const { id, membership } of state.hosts()) {
-      if (membership !== 'joining' || this.#connected.has(id)) continue;
+    for (const { id, membership, mergeTicket } of state.hosts()) {
+      if (membership !== 'joining' || mergeTicket !== undefined || this.#connected.has(id)) continue;
       awaited.add(id);
       const since = this.#awaitedSince.get(id) ?? nowMs;
       this.#awaitedSince.set(id, since);

@@ -92,6 +92,11 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
     return this.schedule.needs;
   }
 
+  /** Whether no action is in progress. */
+  get isIdle(): boolean {
+    return this.running.size === 0;
+  }
+
   /** Gets every input from the drivers, also the inputs for other workers. */
   handle(_input: DriverInput, _nowMs: number): void {
     // A worker without a driver has no inputs.

@@ -15,7 +15,7 @@ import type { Command } from '../machine/command.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { awaitsBoot } from '../machine/vm/failover.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
-import type { Host } from '../model/host/host.ts';
+import { type Host, mayRunAlone } from '../model/host/host.ts';
 import { resetWaitMs } from '../model/host/kernel-watchdog.ts';
 import { holderLimitMs, leaderLimitMs, leaseTimingOf, renewEveryMs } from '../model/host/lease-timing.ts';
 import { assignedAt } from '../model/vm/frozen.ts';
@@ -49,6 +49,11 @@ export interface Grant {
 /** Key of the decision to take a VM off a lost host. */
 function failoverKey(hostId: NodeId, name: string): string {
   return `failover/${hostId}/${name}`;
+}
+
+/** Whether a host keeps its VMs, although its lease has expired. */
+function keepsVms(host: Host, isAwaited: ((id: NodeId) => boolean) | undefined): boolean {
+  return mayRunAlone(host) || isAwaited?.(host.id) === true;
 }
 
 /** Manages the leases while this host is leader. */
@@ -217,7 +222,7 @@ export class LeaseKeeper {
       const recentAssignments = this.#recentAssignments(state, id);
       if (!reachable) this.#lastUnreachableMs.set(id, this.#nowMs);
       else if (this.#hasJustReturned(state, id)) continue;
-      if (isAwaited?.(id)) continue;
+      if (keepsVms(host, isAwaited)) continue;
       // Count from the end of the host's last lease of either kind, plus the time that its kernel watchdog needs to
       // reset it.
       const fencedMs = Math.max(endsMs, this.#promisedMs.get(id) ?? 0) + resetWaitMs(state.cluster?.settings, host);

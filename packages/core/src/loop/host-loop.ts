@@ -222,6 +222,11 @@ export class HostLoop {
     return sendRefusal(this.state, readerId, id);
   }
 
+  /** Whether no driver is performing an action for this loop. */
+  get isIdle(): boolean {
+    return this.#workers.areIdle;
+  }
+
   get status(): LoopStatus {
     const { node, applied } = this.#consensus;
     return {

@@ -24,7 +24,10 @@ import type { FindWorker, Ticks, WholeTurn, Worker, WorkerHost } from '../host/w
 import type { DriverInput } from '../ports/driver-input.ts';
 
 /** What the loop needs of a worker. */
-type AnyWorker = Pick<Worker<never, never, WholeTurn>, 'needs' | 'handle' | 'stateChanged' | 'ticks' | 'run'>;
+type AnyWorker = Pick<
+  Worker<never, never, WholeTurn>,
+  'needs' | 'isIdle' | 'handle' | 'stateChanged' | 'ticks' | 'run'
+>;
 
 /** They run in this order. VMs come last, because they wait for what the others have found in the same turn. */
 const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[] = [
@@ -78,6 +81,11 @@ export class Workers {
     for (const worker of this.#allWorkers) if (worker instanceof kind) return worker;
     assert(false, `${kind.name} comes earlier in the list of workers`);
   };
+
+  /** Whether no worker has an action in progress. */
+  get areIdle(): boolean {
+    return this.#active.every(({ worker }) => worker.isIdle);
+  }
 
   handle(input: DriverInput, nowMs: number): void {
     this.#mayBeDue = true;

@@ -23,7 +23,7 @@ const OWN_REQUEST = /^h\d+\./;
  */
 function principalOf({ by, command, format, requestId }: Proposal): string | undefined {
   if (by !== undefined) return by.principal;
-  if (command.type === 'hostJoin') return `token:${command.tokenId}`;
+  if (command.type === 'hostJoin' || command.type === 'hostMerge') return `token:${command.tokenId}`;
   if (format !== FIRST_ENTRY_FORMAT || OWN_REQUEST.test(requestId)) return undefined;
   const needs = needsOf(command);
   return needs === 'host' || needs === 'server' ? undefined : 'unknown';
@@ -94,7 +94,7 @@ export function auditLineFor(
   const { by, command, requestId } = proposal;
   const principal = principalOf(proposal);
   if (principal === undefined || state.request(requestId) !== undefined) return undefined;
-  const isJoin = command.type === 'hostJoin';
+  const isJoin = command.type === 'hostJoin' || command.type === 'hostMerge';
   const fields = isJoin ? [] : fieldsOf(state, command);
   if (fields.length > 1) fields.sort();
   const project = by?.project ?? projectOfCommand(state, command);

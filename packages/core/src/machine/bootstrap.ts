@@ -31,6 +31,8 @@ export interface BootstrapOptions {
   readonly settings?: ClusterSettings;
   /** 24 random bits. They are flipped in every allocated MAC, so that clusters on one network differ. */
   readonly macMask?: number;
+  /** The ordinal of its first VM. If it is random, the running guests of two clusters can be merged. Default: 1. */
+  readonly firstVmOrdinal?: number;
   readonly host: {
     readonly name: string;
     /** A random id for this host. */
@@ -54,7 +56,7 @@ export function bootstrapRecords(options: BootstrapOptions): (readonly [string, 
       createdAtMs: atMs,
       modifiedIndex: index,
       nextHostId: FIRST_HOST_ID + 1,
-      nextVmOrdinal: 1,
+      nextVmOrdinal: options.firstVmOrdinal ?? 1,
       ...(options.macMask !== undefined && { macMask: options.macMask }),
       commandFormat: host.facts.commandFormats[1],
       settings: options.settings ?? DEFAULT_CLUSTER_SETTINGS,

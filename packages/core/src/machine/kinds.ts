@@ -9,6 +9,7 @@ import { FOLLOW } from './follow/kind.ts';
 import { HOST } from './host/kind.ts';
 import { IMAGE } from './image/kind.ts';
 import { LOCK } from './lock/kind.ts';
+import { MERGE } from './merge/kind.ts';
 import { MIRROR } from './mirror/kind.ts';
 import { NETBOOT_KIND } from './netboot/kind.ts';
 import { NETWORK } from './network/kind.ts';
@@ -45,4 +46,5 @@ export const KINDS = [
   COLLECTION,
   FOLLOW,
   DEPLOY,
+  MERGE,
 ] as const;

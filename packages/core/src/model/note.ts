@@ -142,6 +142,10 @@ export const NOTE_LEVELS = {
   SecretNotEverywhere: 'hint',
   NoRecoveryKey: 'hint',
 
+  Merged: 'effect',
+  LeftBehind: 'warning',
+  JoinCancelled: 'warning',
+
   InvalidSettings: 'warning',
   Refused: 'warning',
   NotInCollection: 'hint',

@@ -18,6 +18,7 @@ import type { Command } from '@n3x/core/machine/command';
 import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { HostRole } from '@n3x/core/model/host/host';
+import type { Note } from '@n3x/core/model/note';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Permit } from '@n3x/core/model/user/actor';
 import type { Vm } from '@n3x/core/model/vm/vm';
@@ -53,6 +54,13 @@ export interface RequestOptions {
   readonly permit?: Permit;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
+}
+
+/** The result of a join. The notes say what a host has brought from its own cluster. */
+export interface Joined {
+  readonly clusterId: string;
+  readonly hostId: number;
+  readonly notes?: readonly Note[];
 }
 
 export interface JoinOptions extends Omit<RequestOptions, 'requestId'> {
@@ -159,12 +167,15 @@ export interface ApiBackend extends AccessHost {
   timeline(): Timeline;
   subscribe(listener: ChangeListener): () => void;
   init(clusterName: string): Promise<{ clusterId: string; hostId: number }>;
-  join(token: string, options: JoinOptions): Promise<{ clusterId: string; hostId: number }>;
+  join(token: string, options: JoinOptions): Promise<Joined>;
   restore(
     request: ClusterRestoreRequest,
     limits: Pick<RequestOptions, 'timeoutMs' | 'signal'>,
   ): Promise<ClusterRestoreView>;
-  leave(host: string | undefined, options: RequestOptions): Promise<{ changed: boolean; index: number }>;
+  leave(
+    host: string | undefined,
+    options: RequestOptions,
+  ): Promise<{ changed: boolean; index: number; notes?: readonly Note[] }>;
   /** Creates a token. Its text is returned once and never stored. */
   createToken(
     request: { role?: HostRole; ttlSeconds: number },

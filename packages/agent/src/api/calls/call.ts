@@ -113,7 +113,8 @@ export class Call<Id extends OperationId = OperationId> {
     if (state !== null && hasCluster(state)) return state;
     throw new N3xError(
       'N3X_NOT_INITIALISED',
-      'this host belongs to no cluster yet: create one with `n3xctl cluster init`, or join one with `n3xctl cluster join`',
+      this.backend.local().joining ??
+        'this host belongs to no cluster yet: create one with `n3xctl cluster init`, or join one with `n3xctl cluster join`',
     );
   }
 

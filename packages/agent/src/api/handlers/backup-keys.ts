@@ -12,7 +12,7 @@ import { type BackupTarget, TARGET_PARTS, type TargetSettings } from '@n3x/core/
 import { isPaused } from '@n3x/core/model/cluster/cluster';
 import { type Note, noteFields } from '@n3x/core/model/note';
 import { knownValueNotes } from '@n3x/core/notes/cluster-secrets';
-import { listStored } from '../../backups/catalog.ts';
+import { listFor } from '../../backups/catalog.ts';
 import { masterKeyOf, secretsKey } from '../../backups/cluster-state.ts';
 import { checkTargetFiles, parseVariables } from '../../backups/credentials.ts';
 import { lockedKeysError } from '../../backups/keys/key-files.ts';
@@ -216,7 +216,7 @@ async function revealBackupKey(call: Call<'revealBackupKey'>): Promise<RouteResu
 
 /** Returns the harm of a rotation for the other clusters that have backups in the repository. */
 async function sharedKeyNotes(call: SlowCall, target: BackupTarget): Promise<Note[]> {
-  const { stored } = await withRepository(call, target, listStored);
+  const { stored } = await withRepository(call, target, (restic) => listFor(call.stateNow(), restic));
   const others = [...new Set(stored.flatMap((one) => (isOwn(call.stateNow(), one) ? [] : one.cluster)))];
   // The backups of the original count as a restored cluster's own.
   if (others.length === 0 && isPaused(call.stateNow().cluster)) {

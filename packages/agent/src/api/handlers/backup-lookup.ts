@@ -13,7 +13,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { BackupTarget } from '@n3x/core/model/backup/backup-target';
 import type { Listing, StoredBackup } from '@n3x/core/model/backup/stored-backup';
 import { DEFAULT_PROJECT, projectOf, qualifiedName } from '@n3x/core/model/vm/vm-name';
-import { listStored } from '../../backups/catalog.ts';
+import { listFor } from '../../backups/catalog.ts';
 import type { Restic } from '../../backups/restic.ts';
 import type { SlowCall } from '../calls/call.ts';
 import { unknownObject } from '../calls/unknown-object.ts';
@@ -92,7 +92,9 @@ export async function visibleBackups(
   target: string | undefined,
 ): Promise<{ found: StoredBackup[]; problems: string[]; unread: string[] }> {
   const targets = targetsFor(call.stateNow(), target);
-  const answers = await Promise.allSettled(targets.map((one) => withRepository(call, one, listStored)));
+  const answers = await Promise.allSettled(
+    targets.map((one) => withRepository(call, one, (restic) => listFor(call.stateNow(), restic))),
+  );
   const allFailed = answers.every(({ status }) => status === 'rejected');
   const listings = answers.map((answer): Listing => {
     if (answer.status === 'fulfilled') return answer.value;

@@ -19,7 +19,7 @@ async function initCluster(call: Call<'initCluster'>): Promise<RouteResult<'init
 async function joinCluster(call: Call<'joinCluster'>): Promise<RouteResult<'joinCluster'>> {
   const limits = { timeoutMs: call.timeoutMs, signal: call.signal };
   const { token, abandon } = call.body;
-  const { clusterId, hostId } = await call.backend.join(token, { ...limits, abandon });
+  const { clusterId, hostId, notes = [] } = await call.backend.join(token, { ...limits, abandon });
   await call.caller.record();
   const cluster = call.backend.state()?.cluster;
   // A host that has just joined may still wait for its first snapshot, which contains the cluster's name.
@@ -33,7 +33,8 @@ async function joinCluster(call: Call<'joinCluster'>): Promise<RouteResult<'join
       throw new N3xError(cause.code, message, { details: { ...cause.details, outcome: 'unknown' }, cause });
     }
   }
-  return { clusterId, clusterName: call.stateNow().cluster.name, hostId, name: call.backend.local().name };
+  const { name } = call.backend.local();
+  return { clusterId, clusterName: call.stateNow().cluster.name, hostId, name, ...noteFields(notes) };
 }
 
 /** `POST /v1/cluster/restore` */
@@ -47,13 +48,16 @@ async function restoreCluster(call: Call<'restoreCluster'>): Promise<RouteResult
 async function leaveCluster(call: Call<'leaveCluster'>): Promise<RouteResult<'leaveCluster'>> {
   // `stateNow` throws if this host has no state. Skip that check when a host that has joined leaves by itself: it may
   // have no state yet, and leaving is the way out of a join that hangs.
-  if (!call.backend.local().initialised || call.body.host !== undefined) call.stateNow();
+  const { initialised, joining } = call.backend.local();
+  if (!(initialised || joining) || call.body.host !== undefined) call.stateNow();
   const state = call.backend.state();
   const notes = state === null ? [] : departureNotes(state, call.body.host ?? call.backend.local().name);
-  const result = await call.withNameSuggestion(call.backend.leave(call.body.host, call.options()));
+  const { notes: own = [], ...result } = await call.withNameSuggestion(
+    call.backend.leave(call.body.host, call.options()),
+  );
   // A host can forget its cluster without proposing a command, so write the request to the audit log here.
-  if (!call.backend.local().initialised) await call.caller.record();
-  return { ...result, ...noteFields(notes) };
+  if (joining !== undefined || !call.backend.local().initialised) await call.caller.record();
+  return { ...result, ...noteFields([...notes, ...own]) };
 }
 
 /**

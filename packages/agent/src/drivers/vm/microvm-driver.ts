@@ -427,6 +427,11 @@ export class MicrovmDriver implements DriverPort {
     this.#observer.observeAgain();
   }
 
+  /** The next check reads again which volumes the guests have. */
+  volumesChanged(): void {
+    this.#observer.volumesChanged();
+  }
+
   /** Starts to watch. The first report follows. */
   start(): void {
     this.#recoverGuests();

@@ -82,7 +82,7 @@ function addMembership(add: AddVerb): void {
   }).option('--name <name>', 'name of the cluster', 'n3x');
   add({
     name: 'join',
-    description: 'join this host to a cluster',
+    description: 'join this host to a cluster; a host that is alone brings its objects',
     examples: ['n3xctl cluster join TOKEN', 'n3xctl cluster join - < token'],
     notes: 'A token on the command line is visible in process lists. "-" reads it from standard input.',
     load: async () => (await import('./verbs.ts')).join,

@@ -14,6 +14,8 @@ import { waitUntilGone } from '../../wait/gone-wait.ts';
 
 /** Longest token, in characters, that is read from standard input. */
 const TOKEN_LENGTH_MAX = 2048;
+/** Time limit in ms of a join. A host that brings its objects also renames its files. */
+const JOIN_MS = 30_000;
 
 async function showMembership(context: Context, verb: string, answer: RouteResult<'initCluster'>): Promise<void> {
   const text = () => `host ${answer.name} ${verb} cluster ${answer.clusterName} (${answer.clusterId})\n`;
@@ -60,8 +62,9 @@ export async function join(
   context.refuseStale();
   const token = await readJoinToken(context, args[0] ?? '');
   const body = options.abandon === true ? { token, abandon: true } : { token };
-  const answer = await context.call('joinCluster', { body, pinned: true });
+  const answer = await context.call('joinCluster', { body, deadline: context.deadline(JOIN_MS), pinned: true });
   await showMembership(context, 'joined', answer);
+  context.showNotes(answer);
 }
 
 /** Time limit in ms for fetching the coverage. */
@@ -149,9 +152,11 @@ export async function leave(
     pinned: host === undefined,
   });
   context.showNotes(answer);
-  if (awaitedHost) await waitUntilGone(context, 'host', awaitedHost);
+  const isCancelled = answer.noteCodes?.includes('JoinCancelled') === true;
+  if (awaitedHost && !isCancelled) await waitUntilGone(context, 'host', awaitedHost);
   const who = host === undefined ? 'this host' : `host ${host}`;
-  const text = () => `${who}: ${wait ? 'has left the cluster' : answer.changed ? 'leaves the cluster' : 'unchanged'}\n`;
+  const change = answer.changed ? 'leaves the cluster' : 'unchanged';
+  const text = () => `${who}: ${isCancelled ? 'keeps its own cluster' : wait ? 'has left the cluster' : change}\n`;
   await context.show(
     { ...(host === undefined ? {} : { host }), ...answer },
     { names: host === undefined ? [] : [host], text },

@@ -19,6 +19,18 @@ import { hostId, uid } from '../command-fields.ts';
 const peerId = z.string().min(1).max(128);
 const addresses = z.array(z.string().max(256)).max(16);
 
+/** What a joining host presents. */
+export const applicantFields = {
+  tokenId: z.string().max(64),
+  secretHash: z.string().max(128),
+  peerId,
+  uid,
+  name: nameSchema,
+  addresses,
+  settings: hostSettingsSchema,
+  facts: hostFactsSchema,
+};
+
 /** Maximum number of VMs that get an event when a failure is compared with its forecast. */
 export const COMPARED_MAX = 64;
 /** `held` says that the forecast was right. */
@@ -39,16 +51,9 @@ export const HOST_COMMANDS = [
   /** A joining host presents a token. If the same peer presents it again, it gets the same answer. */
   z.strictObject({
     type: z.literal('hostJoin'),
-    tokenId: z.string().max(64),
-    secretHash: z.string().max(128),
-    peerId,
+    ...applicantFields,
     /** The key under which a recovered cluster knows this host. That key has signed the change to `peerId`. */
     formerPeerId: peerId.optional(),
-    uid,
-    name: nameSchema,
-    addresses,
-    settings: hostSettingsSchema,
-    facts: hostFactsSchema,
   }),
   /** The leader has given up waiting for a host that was admitted but never came. */
   z.strictObject({ type: z.literal('hostJoinExpired'), hostId }),

@@ -28,13 +28,7 @@ import type { HostCommand } from './commands.ts';
 import { bannedKeyRefusal } from './compromised.ts';
 import { cancelDrainMoves } from './drain.ts';
 import { otherPossibleVoters } from './leave.ts';
-
-/** Compares two hashes in constant time, so that the time taken reveals nothing about the secret. */
-function equalHashes(a: string, b: string): boolean {
-  let difference = a.length ^ b.length;
-  for (let i = 0; i < b.length; i++) difference |= a.charCodeAt(i % Math.max(1, a.length)) ^ b.charCodeAt(i);
-  return difference === 0;
-}
+import { equalHashes } from './token.ts';
 
 /** The parts of a join that decide whether it is accepted. */
 type Applicant = Pick<HostCommand<'hostJoin'>, 'tokenId' | 'secretHash' | 'peerId' | 'formerPeerId' | 'name'> & {
@@ -164,7 +158,8 @@ export function applyHostJoin(tx: Transaction, command: HostCommand<'hostJoin'>,
   // cluster.
   const id = member?.id ?? cluster.nextHostId;
   if (member === undefined) tx.put({ ...cluster, nextHostId: id + 1 });
-  tx.put({ ...token, usedBy: { hostId: id, peerId: command.peerId } });
+  const { ticket: _, ...usedToken } = token;
+  tx.put({ ...usedToken, usedBy: { hostId: id, peerId: command.peerId } });
   const host = tx.put({
     ...member,
     ...finishInstall(tx, token, id),

@@ -11,7 +11,7 @@ import type { HostCommand } from './commands.ts';
  */
 export function applyHostJoinExpired(tx: Transaction, { hostId }: HostCommand<'hostJoinExpired'>): Verdict {
   const host = tx.state.host(hostId);
-  if (host === undefined || host.membership !== 'joining') return unchanged();
+  if (host === undefined || host.membership !== 'joining' || host.mergeTicket !== undefined) return unchanged();
   for (const token of tx.state.table('token').all()) {
     if (token.usedBy?.hostId !== hostId || token.usedBy.peerId !== host.peerId) continue;
     const { usedBy: _, ...free } = token;

@@ -31,7 +31,7 @@ export function applyConfState(state: ClusterState, index: number, confState: Co
     if (host.membership === 'leaving' || host.membership === 'lost' || host.membership === membership) continue;
     changedHosts.push([host, membership]);
   }
-  for (const [host, membership] of changedHosts) {
+  for (const [{ mergeTicket: _, ...host }, membership] of changedHosts) {
     tx.put({ ...host, membership });
     const [reason, message] = EVENTS[membership];
     tx.event({ kind: 'host', name: host.name }, reason, message);

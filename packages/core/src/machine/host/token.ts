@@ -8,6 +8,13 @@ import type { HostCommand } from './commands.ts';
 /** Maximum number of tokens that are kept. Above that, used and expired ones are removed, oldest first. */
 export const TOKEN_LIMIT = 1024;
 
+/** Compares two hashes in constant time, so that the time taken reveals nothing about the secret. */
+export function equalHashes(a: string, b: string): boolean {
+  let difference = a.length ^ b.length;
+  for (let i = 0; i < b.length; i++) difference |= a.charCodeAt(i % Math.max(1, a.length)) ^ b.charCodeAt(i);
+  return difference === 0;
+}
+
 /** The oldest token that is used or expired. */
 function oldestSpentToken(tx: Transaction): Token | undefined {
   return [...tx.state.table('token').all()]

@@ -41,6 +41,8 @@ import { changedRules, ruleRefusal } from './rules.ts';
 /** Subnets that are not for networks: unspecified, loopback, link-local, multicast and broadcast. */
 const RESERVED = ['0.0.0.0/8', '127.0.0.0/8', '169.254.0.0/16', '224.0.0.0/3', '::/96', 'fe80::/10', 'ff00::/8'];
 
+type NewNetwork = Pick<Network, 'name' | 'spec' | 'createdIndex'>;
+
 function aboutNetwork(name: string): { kind: 'network'; name: string } {
   return { kind: 'network', name };
 }
@@ -93,10 +95,10 @@ function unsafeSubnetReason(state: ClusterState, spec: NetworkSpec): string | un
  * Refuses a new network whose carrier, which is its VLAN or VXLAN, is in use, or whose VLAN no host can carry. One host
  * with a suitable trunk is enough.
  */
-function carrierRefusal(tx: Transaction, name: string, spec: NetworkSpec): Verdict | undefined {
-  const carrier = carrierOf({ spec, createdIndex: tx.index });
+function carrierRefusal(state: ClusterState, { name, spec, createdIndex }: NewNetwork): Verdict | undefined {
+  const carrier = carrierOf({ spec, createdIndex });
   if (carrier === undefined) return undefined;
-  const carrierOwner = [...tx.state.table('network').all()].find((other) => same(carrierOf(other), carrier));
+  const carrierOwner = [...state.table('network').all()].find((other) => same(carrierOf(other), carrier));
   if (carrierOwner !== undefined) {
     const manualAdvice =
       carrier.kind === 'vlan' ? 'Use that network, or choose another VLAN' : 'Choose another, or auto';
@@ -105,7 +107,7 @@ function carrierRefusal(tx: Transaction, name: string, spec: NetworkSpec): Verdi
     return no(ERROR_CODES.conflict, message, { kind: 'network', name, other: carrierOwner.name });
   }
   if (carrier.kind === 'vxlan') return undefined;
-  const hosts = [...tx.state.hosts()];
+  const hosts = [...state.hosts()];
   const problems = hosts.map(({ facts }) => trunkProblem(facts?.trunk, carrier.id, mtuOf(spec) ?? 0));
   if (problems.includes(undefined)) return undefined;
   // Report the problem of a host that has a trunk configured, because that host is the easiest to fix.
@@ -140,6 +142,36 @@ function isImmutable({ link }: NetworkSpec, path: string): boolean {
   return /^(?:link\b|ipv[46](?:\.subnet)?$)/.test(path);
 }
 
+/** Refuses a network whose name is free, but that does not fit beside the others, or to the hosts. */
+export function newNetworkRefusal(state: ClusterState, network: NewNetwork): Verdict | undefined {
+  const { name, spec } = network;
+  if (state.table('network').size >= NETWORK_LIMIT) {
+    const message = `network ${name} cannot be created: the cluster has ${NETWORK_LIMIT} networks, which is the limit`;
+    return no(ERROR_CODES.refused, message, { kind: 'network', name });
+  }
+  const unknownProfile = profileRefusal(state, spec.shape);
+  if (unknownProfile !== undefined) return unknownProfile;
+  const clash = findOverlap(state, spec);
+  if (clash !== undefined) {
+    const { other, subnet } = clash;
+    return no(
+      ERROR_CODES.conflict,
+      `network ${name} cannot be created: network ${other.name} overlaps it in ${subnet}. Choose another subnet`,
+      { kind: 'network', name, other: other.name },
+    );
+  }
+  const danger = unsafeSubnetReason(state, spec);
+  if (danger !== undefined) {
+    const message = `network ${name} cannot be created: ${danger}. Choose an unused private subnet`;
+    return no(ERROR_CODES.refused, message, { kind: 'network', name });
+  }
+  return (
+    carrierRefusal(state, network) ??
+    linkClashRefusal(state, name, spec, 'created') ??
+    missingBridgeRefusal(state, name, spec)
+  );
+}
+
 export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'networkCreate'>): Verdict {
   const { name } = command;
   const spec = withNetworkDefaults(command.spec);
@@ -158,30 +190,7 @@ export function applyNetworkCreate(tx: Transaction, command: NetworkCommand<'net
       name,
     });
   }
-  if (tx.state.table('network').size >= NETWORK_LIMIT) {
-    const message = `network ${name} cannot be created: the cluster has ${NETWORK_LIMIT} networks, which is the limit`;
-    return no(ERROR_CODES.refused, message, { kind: 'network', name });
-  }
-  const unknownProfile = profileRefusal(tx.state, spec.shape);
-  if (unknownProfile !== undefined) return unknownProfile;
-  const clash = findOverlap(tx.state, spec);
-  if (clash !== undefined) {
-    const { other, subnet } = clash;
-    return no(
-      ERROR_CODES.conflict,
-      `network ${name} cannot be created: network ${other.name} overlaps it in ${subnet}. Choose another subnet`,
-      { kind: 'network', name, other: other.name },
-    );
-  }
-  const danger = unsafeSubnetReason(tx.state, spec);
-  if (danger !== undefined) {
-    const message = `network ${name} cannot be created: ${danger}. Choose an unused private subnet`;
-    return no(ERROR_CODES.refused, message, { kind: 'network', name });
-  }
-  const refusal =
-    carrierRefusal(tx, name, spec) ??
-    linkClashRefusal(tx.state, name, spec, 'created') ??
-    missingBridgeRefusal(tx.state, name, spec);
+  const refusal = newNetworkRefusal(tx.state, { name, spec, createdIndex: tx.index });
   if (refusal !== undefined) return refusal;
   tx.put({
     kind: 'network',

@@ -84,7 +84,7 @@ export function replaceUsedPorts(
   used: ReadonlySet<number>,
 ): number[] | undefined {
   const { forwards } = interfacesAndForwards(spec);
-  const taken = new Set(used);
+  const taken = new Set([...used, ...allocation.hostPorts]);
   const ports: number[] = [];
   for (const [at, port] of allocation.hostPorts.entries()) {
     const stays = forwards[at]?.hostPort !== undefined || !used.has(port);

@@ -3,7 +3,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { NONE } from '../../base/none.ts';
 import { replicaWaitSeconds } from '../../model/cluster/replica-wait.ts';
-import type { Host } from '../../model/host/host.ts';
+import { type Host, mayRunAlone } from '../../model/host/host.ts';
 import { withoutMove } from '../../model/move/move.ts';
 import { takenFrom } from '../../model/vm/frozen.ts';
 import { isFenced, isWatched, type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
@@ -84,6 +84,10 @@ export function applyVmFailover(tx: Transaction, command: VmCommand<'vmFailover'
   const host = tx.state.host(hostId);
   if (host?.restarting !== undefined) {
     const message = `VM ${name} may keep running while ${host.name} restarts its n3xd: it fails over if the restart takes too long`;
+    return no(ERROR_CODES.conflict, message, { name });
+  }
+  if (host !== undefined && mayRunAlone(host)) {
+    const message = `VM ${name} may keep running until ${host.name} has finished its join: it cannot fail over`;
     return no(ERROR_CODES.conflict, message, { name });
   }
   if (command.graceSeconds !== undefined && command.graceSeconds < graceSecondsOf(vm, host ?? {})) {

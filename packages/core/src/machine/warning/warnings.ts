@@ -163,6 +163,7 @@ function* hostWarnings(host: Host): Generator<Warning> {
   }
   const unrecorded = unrecordedProblem(host);
   if (unrecorded !== undefined) yield warning(host, 'unrecorded', 'NewerOnDisk', unrecorded);
+  if (facts?.joinProblem !== undefined) yield warning(host, 'join', 'JoinRefused', facts.joinProblem);
   const inMemory = inMemoryProblem(host);
   if (inMemory !== undefined) yield warning(host, 'memory', 'DataInMemory', inMemory);
   // `doubt`: a probe of the host, such as the test of KVM, gives no answer.

@@ -10,6 +10,7 @@ import { DEFAULT_STRATEGY, type Placement, type Strategy, strategySchema } from 
 import type { Project } from '../project/project.ts';
 import { recipientSchema } from '../secret/secret.ts';
 import { since } from '../since.ts';
+import { MERGES_MAX, mergeSchema, ticketSchema } from './merge.ts';
 import { DEFAULT_REPLICA_WAIT_SECONDS } from './replica-wait.ts';
 import { clusterSourcesSchema } from './sources.ts';
 
@@ -147,6 +148,8 @@ export const clusterSchema = z.strictObject({
   formerHosts: z.array(formerHostSchema).max(FORMER_HOSTS_MAX).optional(),
   /** Oldest first; absent when the cluster was never recovered. */
   recoveries: z.array(recoverySchema).max(RECOVERIES_MAX).optional(),
+  /** The clusters whose only host has joined with its objects, oldest first. Absent before the first. */
+  merges: z.array(mergeSchema).max(MERGES_MAX).optional(),
 });
 export type Cluster = z.infer<typeof clusterSchema>;
 
@@ -158,6 +161,11 @@ export function isPaused(cluster: Cluster | undefined): boolean {
 /** What a paused cluster tells its owner. */
 export const PAUSED_TEXT =
   'backup schedules, prunes and notifications are paused, as after a restore: unless this is a drill, run `n3xctl cluster set paused=off`';
+
+/** The id of a cluster, and those that it had before its recoveries. */
+export function lineageOf({ id, recoveries = [] }: Cluster): string[] {
+  return [id, ...recoveries.map(({ fromClusterId }) => fromClusterId)];
+}
 
 /** Whether a Raft index is from a time that a recovery of the cluster has lost. */
 export function isLostIndex(cluster: Cluster | undefined, index: number): boolean {
@@ -189,6 +197,8 @@ export const tokenSchema = z.strictObject({
    */
   forPeer: z.string().optional(),
   forName: z.string().optional(),
+  /** Set while a host prepares to join with it, and to bring the objects of its own cluster. */
+  ticket: ticketSchema.optional(),
   /** The host that used it. */
   usedBy: z.strictObject({ hostId: z.int(), peerId: z.string() }).optional(),
 });

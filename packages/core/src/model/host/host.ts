@@ -140,6 +140,8 @@ export const hostFactsSchema = z.strictObject({
   shortages: z.array(shortageSchema).max(SHORTAGES_MAX).optional(),
   /** When the certificate of its remote API is valid, by the wall clock. Absent unless it is from a CA. */
   certificate: z.strictObject({ fromMs: z.int(), toMs: z.int() }).optional(),
+  /** Why it cannot join the cluster of the token in its configuration. Only the only host of a cluster tries that. */
+  joinProblem: since(9, 'omit', z.string().max(512).optional()),
   /** Its graphics cards, as text for people. Absent if it has none. */
   gpus: z.array(z.string().max(64)).max(16).optional(),
 });
@@ -207,6 +209,11 @@ export const hostSchema = z.strictObject({
   membership: membershipSchema,
   /** Set by a recovery, until the host has compared its guests with the state; see `machine/host/awaited.ts`. */
   awaited: z.literal(true).optional(),
+  /**
+   * The ticket with which it has brought the objects of its own cluster, until it connects as a member. So long it may
+   * still run its VMs in that cluster: none fails over, and its join does not expire.
+   */
+  mergeTicket: z.int().min(1).optional(),
   /** Set if it always boots from the network. */
   netboot: hostNetbootSchema.optional(),
   /** Set while it is leaving because of `host delete`. The key of a `compromised` host cannot join again. */
@@ -257,6 +264,11 @@ export type Host = z.infer<typeof hostSchema>;
 /** Whether KVM works on a host. Without it, VMs do not start, unless they emulate the processor. */
 export function hasKvm({ facts }: Pick<Host, 'facts'>): boolean {
   return facts?.features.includes('kvm') === true;
+}
+
+/** Whether a host that has brought its VMs may still run them in its own cluster. Only its removal says that it does not. */
+export function mayRunAlone({ mergeTicket, membership }: Host): boolean {
+  return mergeTicket !== undefined && membership !== 'leaving';
 }
 
 /** All labels of a host. Labels set through the API override those in its configuration file. */

@@ -10,6 +10,7 @@ export const WARNING_CODES = {
   StateDiffers: 'error',
   HostOff: 'warning',
   WorkRefused: 'warning',
+  JoinRefused: 'warning',
   SecretNotDelivered: 'warning',
   DrainStuck: 'warning',
   DrainExpired: 'warning',

@@ -30,7 +30,8 @@ import type { PooledImage } from '../pools/snapshot-images.ts';
 import { VolumePlaces } from '../volumes/volume-places.ts';
 import type { LeftoverVolume, VolumeStore } from '../volumes/volume-store.ts';
 
-const IMAGES_FOLDER = 'images';
+/** The folder of a pool that has its images. */
+export const IMAGES_FOLDER = 'images';
 /** The folder for downloads and conversions, in the directory of an image. */
 export const INTAKE = 'intake';
 const RECORD_FILE = 'image.json';

@@ -40,7 +40,8 @@ import type { LeftoverVolume, VolumeStore } from '../volumes/volume-store.ts';
 import { RECORD_FILE, readRecord, type SnapshotRecord, writeRecord } from './snapshot-record.ts';
 import { VolumeView } from './volume-view.ts';
 
-const SNAPSHOTS_FOLDER = 'snapshots';
+/** The folder of a pool that has its snapshots. */
+export const SNAPSHOTS_FOLDER = 'snapshots';
 /** Matches the name of a snapshot's directory, and captures the id. */
 const DIRECTORY_NAME = /^(s\d{1,16})(?:@[0-9a-f]{8})?$/;
 const MIB = 1_048_576;

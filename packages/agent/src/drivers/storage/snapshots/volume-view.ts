@@ -31,7 +31,8 @@ import { type ByteRange, IMAGE_FILE, type PoolDriver } from '../pools/pool-drive
 import type { ImageReader, ImageView, PooledImage } from '../pools/snapshot-images.ts';
 import { STAMP_FILE } from '../volumes/stamp.ts';
 
-const VIEW_FILE = 'view.json';
+/** Name of the record of a view. */
+export const VIEW_FILE = 'view.json';
 /** Subdirectory that keeps the image of a volume that has left this host. */
 const FORMER_FOLDER = 'former';
 
@@ -67,6 +68,11 @@ const recordSchema = z.object({
 });
 type ViewRecord = z.infer<typeof recordSchema>;
 type QemuView = z.infer<typeof qemuSchema>;
+
+/** The record in the directory of a snapshot's volume. Undefined when that has no view. */
+export function readViewRecord(directory: string): Promise<ViewRecord | undefined> {
+  return readJsonFile(join(directory, VIEW_FILE), recordSchema);
+}
 
 /** Returns a string that distinguishes a process from all others that have had its pid. Undefined when it has ended. */
 export async function processIdentity(pid: number): Promise<string | undefined> {
@@ -105,7 +111,7 @@ export class VolumeView implements ImageView {
 
   /** The view in the directory of a snapshot's volume. Undefined when that has none. */
   static async in(directory: string, driver: PoolDriver): Promise<VolumeView | undefined> {
-    const record = await readJsonFile(join(directory, VIEW_FILE), recordSchema);
+    const record = await readViewRecord(directory);
     return record && new VolumeView({ directory, driver }, record);
   }
 
