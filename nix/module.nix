@@ -117,6 +117,8 @@ let
         # File systems of volumes, and the extents and flags of their images.
         pkgs.e2fsprogs
         pkgs.dosfstools
+        # Confines the programs that read the images of users and guests.
+        pkgs.bubblewrap
         # Packs the store paths that a guest needs for a switch, if necessary from its store disk.
         pkgs.gnutar
         pkgs.erofs-utils

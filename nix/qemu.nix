@@ -47,27 +47,23 @@ in
     };
   };
 
-  config = lib.mkMerge [
-    # Confines the conversion of images, and on every host the growth of a guest's file system.
-    (lib.mkIf cfg.enable { services.n3x.extraPackages = [ pkgs.bubblewrap ]; })
-    (lib.mkIf (cfg.enable && cfg.qemu.enable) {
-      services.n3x.extraPackages = [
-        qemu
-        pkgs.swtpm
-        # Unpack images.
-        pkgs.bzip2
-        pkgs.xz
-        pkgs.zstd
-      ]
-      ++ lib.optional pkgs.stdenv.hostPlatform.isx86_64 firmware;
-      # A VM's unit shuts its guest down with it, also without n3xd.
-      environment.systemPackages = [ pkgs.socat ];
-      # `n3xctl cluster test` makes its guest with these. They stay off PATH, where BusyBox would add hundreds of commands.
-      environment.etc = lib.mkIf pkgs.stdenv.hostPlatform.isx86_64 {
-        "n3x/test-guest/busybox".source = "${pkgs.busybox}/bin/busybox";
-        "n3x/test-guest/mcopy".source = "${pkgs.mtools}/bin/mcopy";
-        "n3x/test-guest/mformat".source = "${pkgs.mtools}/bin/mformat";
-      };
-    })
-  ];
+  config = lib.mkIf (cfg.enable && cfg.qemu.enable) {
+    services.n3x.extraPackages = [
+      qemu
+      pkgs.swtpm
+      # Unpack images.
+      pkgs.bzip2
+      pkgs.xz
+      pkgs.zstd
+    ]
+    ++ lib.optional pkgs.stdenv.hostPlatform.isx86_64 firmware;
+    # A VM's unit shuts its guest down with it, also without n3xd.
+    environment.systemPackages = [ pkgs.socat ];
+    # `n3xctl cluster test` makes its guest with these. They stay off PATH, where BusyBox would add hundreds of commands.
+    environment.etc = lib.mkIf pkgs.stdenv.hostPlatform.isx86_64 {
+      "n3x/test-guest/busybox".source = "${pkgs.busybox}/bin/busybox";
+      "n3x/test-guest/mcopy".source = "${pkgs.mtools}/bin/mcopy";
+      "n3x/test-guest/mformat".source = "${pkgs.mtools}/bin/mformat";
+    };
+  };
 }

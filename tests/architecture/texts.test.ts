@@ -75,6 +75,8 @@ t.test('every option of the NixOS module is described', async (t) => {
       names.push(`${part}.${name}`);
   }
   names.push(...(read('nix/adopted-vms.nix').match(/\w+(?= = lib\.mkOption)/g) ?? []));
+  // Users do not set the internal one.
+  names.push(...(read('nix/deploy.nix').match(/\b(?!deployedVms)\w+(?= = lib\.mk(?:Enable)?Option)/g) ?? []));
   const described = [...read('docs/reference/nixos-module.md').matchAll(/^\| `services\.n3x\.([\w.]+)` \|/gm)].map(
     ([, name]) => name,
   );

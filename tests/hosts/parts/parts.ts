@@ -205,6 +205,7 @@ export const OTHER_FIELDS: Readonly<Record<string, readonly string[]>> = {
     'backupExclude',
     'disposable',
   ],
+  'tests/hosts/deploys takes a guest that its host has built through its verbs': ['source.prebuilt'],
   'tests/e2e/switching.test.ts takes a switched guest through a live migration and a failover': ['switch'],
   'it is a firewall rule, which the host of the VM derives from the spec': ['hostAccess'],
   'the lab has no other hypervisor, no device and no KVM': [
