@@ -2,9 +2,8 @@ packages:
   - packages/*
 # npm does not know `workspace:`, and has to install this repository too.
 linkWorkspacePackages: true
-# Install scripts run only for these: the pinned Node binary and the native LevelDB binding.
+# Install scripts run only for the native LevelDB binding.
 allowBuilds:
-  node: true
   classic-level: true
   esbuild: false
   msgpackr-extract: false

@@ -2,7 +2,7 @@
 {
   lib,
   mkShell,
-  nodejs_24,
+  nodejs_26,
   nix,
   qemu_kvm,
   pkgsStatic,
@@ -38,7 +38,7 @@ let
 in
 mkShell {
   packages = [
-    nodejs_24
+    nodejs_26
     nix
     qemu_kvm
     git

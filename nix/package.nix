@@ -5,10 +5,10 @@
   stdenvNoCC,
   callPackage,
   makeWrapper,
-  nodejs_24 ? throw "n3x is built with Node 24, and this nixpkgs has none: set services.n3x.package to the package of n3x's own flake",
+  nodejs_26 ? throw "n3x is built with Node 26, and this nixpkgs has none: set services.n3x.package to the package of n3x's own flake",
 }:
 let
-  nodejs = nodejs_24;
+  nodejs = nodejs_26;
   platform = {
     cpu = stdenvNoCC.hostPlatform.node.arch;
     os = stdenvNoCC.hostPlatform.node.platform;

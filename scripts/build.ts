@@ -29,7 +29,7 @@ const LATE_LIBRARIES = /^(?:@grpc\/grpc-js|@peculiar\/x509|@scure\/base|protobuf
 const COMMON: BuildOptions = {
   bundle: true,
   platform: 'node',
-  target: 'node20',
+  target: 'node26',
   external: EXTERNAL,
   // Keep names, for stack traces, and lines short enough to locate them.
   minifyWhitespace: true,

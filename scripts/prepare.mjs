@@ -1,8 +1,6 @@
 /**
  * The steps of npm's package: `prepare.mjs prepare|prepack|postpack`. The package has the bundles and the few npm packages
  * that they load, in the versions of the lockfile. So its installation downloads nothing and runs no script.
- *
- * This is JavaScript, because it runs with the user's Node, which may be Node 20.
  */
 import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
@@ -31,26 +29,7 @@ function install() {
   execFileSync('npx', args, { cwd: ROOT, env, stdio: ['ignore', 2, 2] });
 }
 
-/** Runs build.ts, which is TypeScript. */
-async function bundle() {
-  const { build } = await import('esbuild');
-  // Next to its source, because it looks for the packages from there.
-  const script = new URL('build.mjs', import.meta.url);
-  await build({
-    entryPoints: [join(ROOT, 'scripts/build.ts')],
-    outfile: fileURLToPath(script),
-    bundle: true,
-    external: ['esbuild'],
-    platform: 'node',
-    format: 'esm',
-    logLevel: 'warning',
-  });
-  try {
-    await import(script.href);
-  } finally {
-    fs.rmSync(script);
-  }
-}
+const bundle = () => import('./build.ts');
 
 /** Copies the package that `user` gets under this name, and all that it depends on. */
 function ship(name, user) {

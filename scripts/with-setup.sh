@@ -1,7 +1,7 @@
 #!/bin/sh
 # Sets this clone up, then runs the command it was given: `sh scripts/with-setup.sh COMMAND [ARGUMENT...]`.
 #
-# Needs a POSIX shell, Node 20 or newer and npm. Installs the system's tools (Nix, QEMU, a Linux kernel, a
+# Needs a POSIX shell, Node 26 or newer and npm. Installs the system's tools (Nix, QEMU, a Linux kernel, a
 # static busybox), the npm packages of the lockfile, and tap's build, unless they exist already,
 # so a second run needs no network. With N3X_SETUP=npm, it leaves the system's tools alone. Prints a line for each step on standard error.
 set -eu
@@ -36,6 +36,10 @@ attempt() {
     number=$((number + 1))
   done
 }
+
+if ! have npx || ! node -e 'process.exit(parseInt(process.versions.node, 10) >= 26 ? 0 : 1)' 2>/dev/null; then
+  fail "install Node 26 or newer with npm, or run this inside 'nix develop'"
+fi
 
 # --- The system's tools -------------------------------------------------------------------------------------------
 
@@ -183,8 +187,6 @@ fi
 
 # --- npm packages -------------------------------------------------------------------------------------------------
 
-have npx || fail 'npm is missing: install Node 20 or newer with npm'
-
 # Everything that determines the content of node_modules. This includes the directory itself, because links may contain it.
 fingerprint() {
   {
@@ -201,21 +203,6 @@ if [ "$(cat "$stamp" 2>/dev/null)" != "$(fingerprint)" ] || [ ! -d .tap ]; then
   fresh=yes
 fi
 
-# Node 24 comes as a package. That binary needs the usual dynamic loader, which NixOS does not have. There, the Node
-# on PATH replaces it, because npm's scripts put node_modules/.bin first.
-if ! "$bin/node" --version >/dev/null 2>&1; then
-  rest=$PATH: own=
-  while [ -n "$rest" ] && [ -z "$own" ]; do
-    directory=${rest%%:*}
-    rest=${rest#*:}
-    case $directory in '' | */node_modules/.bin) continue ;; esac
-    major=$("$directory/node" -p 'process.versions.node.split(".")[0]' 2>/dev/null || true)
-    if [ "${major:-0}" -ge 24 ]; then own=$directory/node; fi
-  done
-  [ -n "$own" ] || fail "the packaged Node 24 does not run here, and PATH has none: run this inside 'nix develop'"
-  say "using $own, since the packaged Node does not run here"
-  ln -sfn "$own" "$bin/node"
-fi
 PATH=$bin:$PATH
 export PATH
 

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 60
     # The setup needs root on Debian. The tests start containers with systemd, and guests with the runner's /dev/kvm.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     env:
       N3X_KVM: 'yes'

@@ -32,7 +32,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       - name: Compare the tag with the version, and take its part of the changelog
         run: |
           version=$(node -p 'require("./package.json").version')

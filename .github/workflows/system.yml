@@ -21,7 +21,7 @@ jobs:
     timeout-minutes: 180
     # The setup needs root on Debian. The tests mount file systems, and start containers with systemd.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --volume /dev:/dev
     env:
       SUITE: ${{ inputs.suite }}

@@ -20,67 +20,19 @@ function isCheckout() {
   return statSync(new URL('../../.git', import.meta.url), { throwIfNoEntry: false }) !== undefined;
 }
 
-/** The parts of `AsyncDisposableStack` that n3x uses. Node has that class since version 24. */
-class CleanupStack {
-  #steps = [];
+const NODE_MAJOR = 26;
 
-  use(resource) {
-    const dispose = resource?.[Symbol.asyncDispose] ?? resource?.[Symbol.dispose];
-    if (dispose !== undefined) this.defer(() => dispose.call(resource));
-    return resource;
-  }
-
-  defer(step) {
-    this.#steps.push(step);
-  }
-
-  move() {
-    const moved = new CleanupStack();
-    moved.#steps = this.#steps.splice(0);
-    return moved;
-  }
-
-  /** Runs all steps, the newest first, also if some fail. Rejects with the last failure. */
-  async disposeAsync() {
-    const failures = [];
-    for (const step of this.#steps.splice(0).reverse()) {
-      try {
-        await step();
-      } catch (error) {
-        failures.push(error);
-      }
-    }
-    if (failures.length > 0) throw failures.at(-1);
-  }
-
-  [Symbol.asyncDispose]() {
-    return this.disposeAsync();
-  }
-}
-
-/** What the bundles need and Node 20 lacks; the rest of them is built for it. */
-function catchUp() {
-  globalThis.AsyncDisposableStack ??= CleanupStack;
-  Promise.withResolvers ??= function withResolvers() {
-    const parts = {};
-    parts.promise = new this((resolve, reject) => Object.assign(parts, { resolve, reject }));
-    return parts;
-  };
-  Map.groupBy ??= (items, keyOf) => {
-    const groups = new Map();
-    for (const [at, item] of [...items].entries()) {
-      const key = keyOf(item, at);
-      if (!groups.has(key)) groups.set(key, []);
-      groups.get(key).push(item);
-    }
-    return groups;
-  };
-  Object.groupBy ??= (items, keyOf) => Object.setPrototypeOf(Object.fromEntries(Map.groupBy(items, keyOf)), null);
+/** Ends the process with one line under an older Node. */
+export function requireNode(name) {
+  const { node } = process.versions;
+  if (Number.parseInt(node, 10) >= NODE_MAJOR) return;
+  process.stderr.write(`${name}: cannot run under Node ${node}: install Node ${NODE_MAJOR} or later\n`);
+  process.exit(2);
 }
 
 /**
  * `own` is the URL of the package's directory, `name` the program's. `N3X_SOURCES=1` asks for the sources, and `0` for a bundle
- * of any age. Ends the process with one line when this Node can run neither.
+ * of any age.
  */
 export async function launch(own, name) {
   const bundle = new URL(`dist/${name}.mjs`, own);
@@ -89,11 +41,5 @@ export async function launch(own, name) {
   const wish = process.env['N3X_SOURCES'];
   const isNewest = () => wish === '0' || !isCheckout() || sources.every((url) => newest(url.pathname) <= built);
   const current = wish !== '1' && Number.isFinite(built) && isNewest();
-  if (!current && !process.features.typescript) {
-    const way = isCheckout() ? `"npm run setup" brings Node 24, "npx ${name}" uses it` : 'install Node 24';
-    process.stderr.write(`${name}: cannot run from its sources under Node ${process.versions.node}: ${way}\n`);
-    process.exit(2);
-  }
-  catchUp();
   await import(current ? bundle.href : new URL('src/main.ts', own).href);
 }

@@ -1,5 +1,5 @@
 /** The runner loads this before each test file. It gives every property the seed of the run. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const runs = process.env['N3X_PROPERTY_RUNS'];
 fc.configureGlobal({

@@ -53,7 +53,7 @@ try {
     splitting: true,
     platform: 'node',
     format: 'esm',
-    target: 'node24',
+    target: 'node26',
     external: EXTERNAL,
     banner: { js: BANNER },
     minify: true,

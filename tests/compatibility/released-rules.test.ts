@@ -11,7 +11,7 @@ import { decodeProposal, encodeProposal } from '@n3x/core/machine/proposal-codec
 import { sampleRecords } from '@n3x/core/machine/sample';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import { arbitraryStep } from '@n3x/core/machine/test-arbitrary';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { openState } from '../../packages/agent/src/migrations/frozen/rules.mjs';
 
@@ -47,6 +47,6 @@ t.test('random commands give the hashes of the released rules', async (t) => {
       if (outcome.type === 'applied') counts[outcome.result.ok ? 'accepted' : 'refused'] += 1;
     }
   });
-  fc.assert(play, { endOnFailure: true });
+  await fc.assert(play, { endOnFailure: true });
   t.ok(counts.accepted > 1_000 && counts.refused > 1_000, JSON.stringify(counts));
 });

@@ -20,7 +20,7 @@ import { differences } from '@n3x/core/machine/state/difference';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import type { Changes } from '@n3x/core/machine/state/transaction';
 import { arbitraryStep } from '@n3x/core/machine/test-arbitrary';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { Recording } from './recording.ts';
 import { reworded } from './reworded.ts';
@@ -97,7 +97,7 @@ t.test('random commands give the same hashes, also if hosts repeat a text', asyn
       for (const echo of echoes(state, twin)) both(proposalOf(state, echo));
     }
   });
-  fc.assert(play, { endOnFailure: true });
+  await fc.assert(play, { endOnFailure: true });
   for (const path of ['event.message', 'request.result.error.message', 'vm.status.message'])
     t.ok(worded.has(path), path);
 });
@@ -122,7 +122,7 @@ t.test('so do the commands that need a prepared cluster', async (t) => {
   for (const play of [playChannels, playDevices, playDivergence, playImages, playLan, playLiveMigration, playNetboot])
     play();
   for (const histories of [arbitraryBackupHistory, arbitraryDataHistory, arbitraryMirrorHistory]) {
-    for (const play of fc.sample<() => unknown>(histories, 4)) play();
+    for (const play of await fc.sample<() => unknown>(histories, { numRuns: 4 })) play();
   }
   t.ok(worded.has('backup.message'));
 });

@@ -14,7 +14,9 @@ const AS_NEW = `
   userdel microvm
   userdel n3x-nix
   systemctl daemon-reload
-  mount -t tmpfs local /usr/local`;
+  mount -t tmpfs local /usr/local
+  mkdir /usr/local/bin
+  ln -s ${PACKAGE}/lib/node /usr/local/bin/node`;
 
 const page = await readFile(join(CHECKOUT, 'docs/guides/service.md'), 'utf8');
 const [, recipe] = /## The systemd service\n.*?```sh\n(.*?)```/s.exec(page) ?? [];
@@ -38,7 +40,6 @@ t.test('the recipe works, and so does a guest', async (t) => {
   await host.must(['n3xctl', 'cluster', 'init', '--timeout', '120s'], SLOW);
   const flake = `path:${PACKAGE}/lib/n3x/examples/tiny-guest#hello`;
   await host.must(['n3xctl', 'vm', 'create', 'hello', '--flake', flake, '--wait', '--timeout', '400s'], SLOW);
-  // These use features of JavaScript that Debian's Node lacks.
   await host.must(['n3xctl', 'volume', 'create', 'spare:16M', '--host', 'n1'], SLOW);
   await host.must(['n3xctl', 'snapshot', 'create', 'spare', 'first'], SLOW);
   const guest = () => host.must(['pgrep', '-f', '^[^ ]*qemu-system']);

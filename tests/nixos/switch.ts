@@ -67,7 +67,7 @@ function preSwitchChecks(): void {
 /** Waits until no unit has changed for a moment. */
 function settle(): ReturnType<typeof activeUnits> {
   let last = activeUnits();
-  for (const end = Date.now() + SETTLE_MS; Date.now() < end; ) {
+  for (const end = Date.now() + SETTLE_MS; Date.now() < end;) {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LOOK_MS);
     const now = activeUnits();
     if (JSON.stringify([...now]) === JSON.stringify([...last])) return now;

@@ -5,8 +5,7 @@ import type { Settings } from './settings.ts';
 
 /** A service that says what happens to it, or the text of another unit. */
 type Unit =
-  | string
-  | { readonly version: number; readonly unit?: string; readonly service?: string; readonly install?: string };
+  string | { readonly version: number; readonly unit?: string; readonly service?: string; readonly install?: string };
 type Units = Readonly<Record<string, Unit>>;
 
 /** What the systems are made from. Only the script reads the rest. */

@@ -30,7 +30,7 @@ function packageWith(packages: string): Record<string, unknown> {
 }
 
 t.test('Linux can start the builder of the package', async (t) => {
-  const attributes = packageWith('{ nodejs_24 = "/nix/store/node-24"; }');
+  const attributes = packageWith('{ nodejs_26 = "/nix/store/node-26"; }');
   t.match(attributes['installPhase'], /tar -xzf/);
   // Nix writes structured attributes into a file, and passes all others as variables.
   const variables = attributes['__structuredAttrs'] === true ? [] : Object.entries(attributes);
@@ -41,9 +41,9 @@ t.test('Linux can start the builder of the package', async (t) => {
   );
 });
 
-t.test('the package runs on Node 24, whatever the default of nixpkgs is', async (t) => {
-  const text = JSON.stringify(packageWith('{ nodejs = "/nix/store/node-22"; nodejs_24 = "/nix/store/node-24"; }'));
-  t.same([...new Set(text.match(/node-2\d/g))], ['node-24']);
+t.test('the package runs on Node 26, whatever the default of nixpkgs is', async (t) => {
+  const text = JSON.stringify(packageWith('{ nodejs = "/nix/store/node-22"; nodejs_26 = "/nix/store/node-26"; }'));
+  t.same([...new Set(text.match(/node-2\d/g))], ['node-26']);
   t.throws(() => packageWith('{ nodejs = "/nix/store/node-22"; }'), {
     message: /has none: set services\.n3x\.package/,
   });

@@ -10,12 +10,9 @@ const run = promisify(execFile);
 /** Folders that the package is not made from, and what a setup or a build has left. */
 const LEFT_OUT = /^\/(\.[^/]*|tests)$|\/(node_modules|dist)$/;
 
-/** The environment of a user's shell: without the settings and the Node that `npm test` adds, if there is another Node. */
+/** The environment of a user's shell: without the settings that `npm test` adds. */
 export function usersEnvironment(): NodeJS.ProcessEnv {
-  const folders = (process.env['PATH'] ?? '').split(':');
-  const isOurs = (folder: string): number => Number(folder.endsWith('node_modules/.bin'));
-  const variables = Object.entries(process.env).filter(([name]) => !/^npm_/.test(name));
-  return { ...Object.fromEntries(variables), PATH: folders.toSorted((a, b) => isOurs(a) - isOurs(b)).join(':') };
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^npm_/.test(name)));
 }
 
 /** Copies the sources into a new folder of `parent`, and returns its path. */

@@ -37,7 +37,7 @@ t.test('a plan changes nothing, a failed apply leaves no trace, and a second app
       applies += 1;
     }
   };
-  fc.assert(fc.property(fc.nat(), history), { numRuns: 30 });
+  await fc.assert(fc.property(fc.nat(), history), { numRuns: 30 });
   t.ok(applies > 100, `${applies} applies`);
 });
 

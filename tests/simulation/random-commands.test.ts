@@ -22,7 +22,7 @@ import { fresh, take } from '@n3x/core/machine/test-steps';
 import { playPoolMove } from '@n3x/core/machine/volume/test-pool-move';
 import { playLostChanges } from '@n3x/core/machine/volume/test-recovered';
 import { keyIdOf } from '@n3x/core/model/user/user';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 
 /** Few histories get as far as the copy of a volume, so each one also reports its progress. */
@@ -47,7 +47,7 @@ function invitesDevice(): boolean {
   return lab.state.table('key').get(keyIdOf(command.secretHash))?.user === 'ann';
 }
 
-t.test('the random commands have every kind of effect', (t) => {
+t.test('the random commands have every kind of effect', async (t) => {
   const effects = new Set<string>();
   const note = (state: ClusterState, command: Command, atMs: number): void => {
     const index = state.index + 1;
@@ -72,15 +72,15 @@ t.test('the random commands have every kind of effect', (t) => {
   const runs = fc.array(arbitraryStep, { minLength: 50, maxLength: 100 });
   for (const type of playLan()) effects.add(type);
   // Commands about data need a cluster that has some.
-  for (const play of fc.sample(arbitraryDataHistory, { numRuns: 30, seed: 1 })) {
+  for (const play of await fc.sample(arbitraryDataHistory, { numRuns: 30, seed: 1 })) {
     for (const type of play().effects) effects.add(type);
   }
-  for (const play of fc.sample(arbitraryBackupHistory, { numRuns: 16, seed: 1 })) {
+  for (const play of await fc.sample(arbitraryBackupHistory, { numRuns: 16, seed: 1 })) {
     for (const type of play()) effects.add(type);
   }
   const histories = [
-    ...fc.sample(arbitraryMirrorHistory, { numRuns: 30, seed: 1 }),
-    ...fc.sample(arbitraryPlacesHistory, { numRuns: 30, seed: 1 }),
+    ...(await fc.sample(arbitraryMirrorHistory, { numRuns: 30, seed: 1 })),
+    ...(await fc.sample(arbitraryPlacesHistory, { numRuns: 30, seed: 1 })),
   ];
   for (const play of histories) {
     for (const type of play().effects) effects.add(type);
@@ -97,7 +97,7 @@ t.test('the random commands have every kind of effect', (t) => {
   if (invitesDevice()) effects.add('keyInvite');
   // Every new command makes the others rarer.
   for (let seed = 1; seed <= 40 && missing().length > 0; seed++) {
-    for (const steps of fc.sample(runs, { numRuns: 400, seed })) count(steps);
+    for (const steps of await fc.sample(runs, { numRuns: 400, seed })) count(steps);
   }
   t.same(missing(), []);
   const codes = ['N3X_CONFLICT', 'N3X_INVALID', 'N3X_NOT_FOUND', 'N3X_REFUSED'];
@@ -105,5 +105,4 @@ t.test('the random commands have every kind of effect', (t) => {
     [...codes, 'N3X_TOKEN_EXPIRED', 'N3X_TOKEN_INVALID', 'N3X_TOKEN_USED'].filter((code) => !effects.has(code)),
     [],
   );
-  t.end();
 });

@@ -11,6 +11,6 @@ export async function startFileThreads() {
   const before = readdirSync(TASKS).length;
   process.env['UV_THREADPOOL_SIZE'] = String(THREADS);
   await access(TASKS);
-  // Older versions of Node have already started their four, to load this file.
+  // A module from `--import` may have started Node's four already.
   if (readdirSync(TASKS).length < before + THREADS) delete process.env['UV_THREADPOOL_SIZE'];
 }

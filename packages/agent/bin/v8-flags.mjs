@@ -48,9 +48,8 @@ function youngBytes() {
   return getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.space_size ?? 0;
 }
 
-/** To be called before anything large is loaded. Versions of Node before 24 lack some of the flags, and get none. */
+/** To be called before anything large is loaded. */
 export function setV8Flags() {
-  if (Number.parseInt(process.versions.node, 10) < 24) return;
   setFlagsFromString([...ALWAYS, ...COMPILERS.off, GROWTH.off].join(' '));
   let before = process.cpuUsage();
   let loopBefore = performance.eventLoopUtilization();

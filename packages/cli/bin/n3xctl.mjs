@@ -1,4 +1,5 @@
 #!/usr/bin/env node
-import { launch } from '../../core/launch.mjs';
+import { launch, requireNode } from '../../core/launch.mjs';
 
+requireNode('n3xctl');
 await launch(new URL('../', import.meta.url), 'n3xctl');

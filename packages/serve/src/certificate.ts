@@ -15,7 +15,7 @@ const NEVER = '9999-12-31T23:59:59Z';
 
 async function loadLibrary() {
   await import('reflect-metadata');
-  return (await import('@peculiar/x509')).default;
+  return await import('@peculiar/x509');
 }
 
 function publicPart(key: KeyObject): Buffer<ArrayBuffer> {

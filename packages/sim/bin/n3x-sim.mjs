@@ -1,12 +1,11 @@
 #!/usr/bin/env node
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { requireNode } from '../../core/launch.mjs';
 
 const main = new URL('../src/main.ts', import.meta.url);
-if (!process.features.typescript) {
-  process.stderr.write(`n3x-sim: needs Node 24, and this is Node ${process.versions.node}\n`);
-  process.exitCode = 2;
-} else if (main.pathname.includes('/node_modules/')) {
+requireNode('n3x-sim');
+if (main.pathname.includes('/node_modules/')) {
   const strip = new URL('strip-types.mjs', import.meta.url).href;
   const args = [
     '--disable-warning=ExperimentalWarning',

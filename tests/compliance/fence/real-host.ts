@@ -14,8 +14,7 @@ import type { FenceHost } from './suite.ts';
 const CHILD = fileURLToPath(new URL('daemon-child.ts', import.meta.url));
 
 type Answer =
-  | { readonly type: 'done' }
-  | { readonly type: 'armed'; readonly deadlineMs: number; readonly outcome: FenceOutcome };
+  { readonly type: 'done' } | { readonly type: 'armed'; readonly deadlineMs: number; readonly outcome: FenceOutcome };
 
 /** Its parts are put together by `create`. */
 export class RealHost implements FenceHost {

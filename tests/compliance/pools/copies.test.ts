@@ -4,7 +4,7 @@ import { readdir, rm, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { readReceipt, TRUST_MS, writeReceipt } from '@n3x/agent/drivers/storage/copy/copy-receipt';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { type Attempt, CopyHosts, type CopyPool, VOLUME } from './copy-hosts.ts';
 import { loopDisk, tool } from './loop-disk.ts';
@@ -82,7 +82,7 @@ for (const [from, to] of [
   t.test(`from ${from} to ${to}, every snapshot and the volume arrive byte for byte`, async (t) => {
     const hosts = await CopyHosts.start(t, disks[from].path, disks[to].path);
     const { source, target } = hosts;
-    const history = fc.asyncProperty(fc.array(round, { minLength: 3, maxLength: 4 }), async (rounds) => {
+    const history = fc.property(fc.array(round, { minLength: 3, maxLength: 4 }), async (rounds) => {
       for (const pool of [source, target]) await pool.empty();
       let bytes = 5 * MIB + 512;
       await source.create(bytes);

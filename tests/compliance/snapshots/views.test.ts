@@ -5,7 +5,7 @@ import { readProcess } from '@n3x/agent/base/process-identity';
 import { announceSize } from '@n3x/agent/drivers/guests/guest-disks';
 import type { DiskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
 import { readReceipt, writeReceipt } from '@n3x/agent/drivers/storage/copy/copy-receipt';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t, { type Test } from 'tap';
 import { until } from '../../e2e/until.ts';
 import { loopDisk, tool } from '../pools/loop-disk.ts';
@@ -263,10 +263,9 @@ for (const type of ['xfs', 'btrfs'] as const) {
       for (const { verb, drive, sector, sectors } of changes)
         if (hosts.guest) await io(hosts.guest, drive, `${verb} ${sector * 512} ${sectors * 512}`);
     };
-    for (const { before, during, fault } of fc.sample(
-      ROUND,
-      fc.readConfigureGlobal().numRuns === undefined ? 14 : 100,
-    )) {
+    for (const { before, during, fault } of await fc.sample(ROUND, {
+      numRuns: fc.readConfigureGlobal().numRuns === undefined ? 14 : 100,
+    })) {
       const id = `s${++count}`;
       await change(before);
       if (fault === 'guest before' || fault === 'stopped') await hosts.stop();

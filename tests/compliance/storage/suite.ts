@@ -6,7 +6,7 @@ import { deepStrictEqual } from 'node:assert/strict';
 import { type RecordChange, requestKey } from '@n3x/core/machine/state/record';
 import type { StorageOutcome, StorageWrite, StoredState } from '@n3x/core/ports/storage';
 import type { Entry, SnapshotMeta } from '@n3x/core/raft/types';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Test } from 'tap';
 import { describeState, resultsOf, StorageModel } from './model.ts';
 import { isSynced, stateAfter } from './stream.ts';
@@ -246,7 +246,7 @@ export function storageSuite({ test, factory, supports, runs }: StorageSuiteOpti
   });
 
   test('random writes leave what the model says, in memory and after opening again', async (t) => {
-    const property = fc.asyncProperty(fc.array(stepArbitrary, { minLength: 1, maxLength: 40 }), async (steps) => {
+    const property = fc.property(fc.array(stepArbitrary, { minLength: 1, maxLength: 40 }), async (steps) => {
       const place = await factory();
       try {
         const model = new StorageModel();

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { signalProcess } from '@n3x/agent/base/exec';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t, { type Test } from 'tap';
 import { keyFile } from '../backup-tools.ts';
 import { type Host, until } from '../cluster.ts';
@@ -128,7 +128,9 @@ await t.test('XFS', async (t) => {
     () => scene.reboot(n2),
     () => scene.reboot(n1),
   ];
-  const writes = fc.sample(fc.array(fc.nat((SIZE_MIB * MIB) / BLOCK - 1), { minLength: 1 }), 2 * faults.length);
+  const writes = await fc.sample(fc.array(fc.nat((SIZE_MIB * MIB) / BLOCK - 1), { minLength: 1 }), {
+    numRuns: 2 * faults.length,
+  });
   await scene.ctl('cluster set replica-wait=1h');
   for (const [at, fault] of faults.entries()) {
     await disk.write(await scene.settled('db'), writes[2 * at] ?? [], 10 + at);

@@ -116,7 +116,7 @@ export async function serve(disk: Disk, socket: Socket): Promise<boolean> {
   socket.write(Buffer.concat([Buffer.from('NBDMAGIC'), OPTION_MAGIC, Buffer.from([0, FIXED_NEWSTYLE])]));
   if ((await take(4)) === undefined) return false;
 
-  for (let isChosen = false; !isChosen; ) {
+  for (let isChosen = false; !isChosen;) {
     const head = await take(16);
     const option = head?.readUInt32BE(8) ?? 0;
     if (head === undefined || (await take(head.readUInt32BE(12))) === undefined) return false;

@@ -52,7 +52,7 @@ export async function writeIntoImages(
       const file = files[position];
       if (file === undefined) return;
       for (const { offset, length } of nonZeroRanges(data, 1)) {
-        for (let done = 0; done < length; ) {
+        for (let done = 0; done < length;) {
           done += (await file.write(data, offset + done, length - done, start + offset + done)).bytesWritten;
         }
         unsynced += length;

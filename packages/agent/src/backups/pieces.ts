@@ -80,7 +80,7 @@ export function nonZeroRanges(data: Buffer, gap: number): ByteRange[] {
 
 /** `data` up to its last block that is not zeros. */
 export function withoutZeroEnd(data: Buffer): Buffer {
-  for (let end = data.length; end > 0; ) {
+  for (let end = data.length; end > 0;) {
     const start = Math.floor((end - 1) / BLOCK_BYTES) * BLOCK_BYTES;
     if (data.compare(ZEROS, 0, end - start, start, end) !== 0) return data.subarray(0, end);
     end = start;

@@ -200,7 +200,7 @@ class ResticProcess {
       locked.map((repository) => host.runs.add({ repository, pid, isExclusive, fromMs })),
     );
     const runRecords = added.filter((run) => run !== undefined);
-    for (const { signal } = this.#ended; ; ) {
+    for (const { signal } = this.#ended; ;) {
       await pause(Math.min(POLL_MS, host.limits.stallMs / 8, host.limits.fullMs / 4), signal);
       if (signal.aborted) return runRecords;
       for (const run of runRecords) await host.runs.extend(run);

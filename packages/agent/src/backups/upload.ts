@@ -110,7 +110,7 @@ class Uploader {
     const { restic, tag = COMPLETE_TAG } = this.#upload;
     const totalBytes = plan.leftBytes;
     let parentId = plan.parentId;
-    for (let pace: LastStep | undefined; ; ) {
+    for (let pace: LastStep | undefined; ;) {
       const { leftBytes } = plan;
       const fromMs = performance.now();
       const newBytes = this.#upload.stepBytes ?? stepBytes(totalBytes, leftBytes, pace);

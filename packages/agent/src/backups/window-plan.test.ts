@@ -2,7 +2,7 @@
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { scratch } from '../base/test-scratch.ts';
 import { union } from '../drivers/storage/copy/ranges.ts';
@@ -99,7 +99,7 @@ t.test('each whole backup equals its snapshot, whatever has failed before', asyn
     }
   };
   let wholes = 0;
-  const property = fc.asyncProperty(fc.array(attempt, { minLength: 10, maxLength: 14 }), async (attempts) => {
+  const property = fc.property(fc.array(attempt, { minLength: 10, maxLength: 14 }), async (attempts) => {
     for (const offset of OFFSETS) await file.write(Buffer.alloc(BLOCK), 0, BLOCK, offset);
     const repository = new Map<string, Files>();
     const blocks = new Map<number, number>();
@@ -170,5 +170,5 @@ t.test('a backup has few steps, and one of them ends between 80 and 90 %', async
     }
     return ends.some((end) => end > 0.8 && end < 0.9) && ends.length <= 10 + msOf(total) / 3_600_000;
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
 });

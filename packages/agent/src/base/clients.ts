@@ -35,7 +35,7 @@ export class Clients {
    * Waits for a request to attach to the job, and returns their pipe. Aborting `signal` destroys an unfinished pipe.
    */
   async wait(job: string, signal: AbortSignal): Promise<PassThrough> {
-    for (const dueMs = performance.now() + CLIENT_WAIT_MS; performance.now() < dueMs; ) {
+    for (const dueMs = performance.now() + CLIENT_WAIT_MS; performance.now() < dueMs;) {
       signal.throwIfAborted();
       const pipe = this.#pipes.get(job);
       if (pipe !== undefined) {

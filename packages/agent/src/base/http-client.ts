@@ -39,11 +39,9 @@ export interface OutgoingRequest {
   readonly proxyMs: number;
 }
 
-/**
- * Returns the system's CAs together with Node's own. Returns undefined on Node 20, which knows only its bundled CAs.
- */
-function authorities(): string[] | undefined {
-  return 'getCACertificates' in tls ? [...tls.getCACertificates('system'), ...tls.getCACertificates()] : undefined;
+/** Returns the system's CAs together with Node's own. */
+function authorities(): string[] {
+  return [...tls.getCACertificates('system'), ...tls.getCACertificates()];
 }
 
 /**

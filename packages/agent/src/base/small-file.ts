@@ -9,7 +9,7 @@ const CHUNK_BYTES = 16_384;
 export async function readSmallFile(path: string, maxBytes = BYTES_MAX): Promise<Buffer> {
   await using file = await open(path, 'r');
   const chunks: Buffer[] = [];
-  for (let length = 0; length <= maxBytes; ) {
+  for (let length = 0; length <= maxBytes;) {
     const { buffer, bytesRead } = await file.read(Buffer.alloc(CHUNK_BYTES), 0, CHUNK_BYTES, null);
     if (bytesRead === 0) return Buffer.concat(chunks);
     chunks.push(Buffer.from(buffer.subarray(0, bytesRead)));

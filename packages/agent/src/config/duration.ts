@@ -3,8 +3,7 @@ import { parseDurationMs } from '@n3x/core/model/duration';
 
 /** Result of reading a duration. */
 export type DurationResult =
-  | { readonly ok: true; readonly seconds: number }
-  | { readonly ok: false; readonly reason: string };
+  { readonly ok: true; readonly seconds: number } | { readonly ok: false; readonly reason: string };
 
 /** Longest duration of most keys, in hours. */
 const HOURS_MAX = 24;

@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { scratch } from '../base/test-scratch.ts';
 import { nameFromHostname } from './config.ts';
@@ -233,7 +233,7 @@ t.test('any host name makes a valid name', async (t) => {
   t.equal(nameFromHostname('7up.local'), 'host-7up');
   t.equal(nameFromHostname('ÄÖ_x'), 'x');
   t.equal(nameFromHostname('10-0-0-3'), 'host-10-0-0-3');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary', maxLength: 90 }), (hostname) => {
       const name = nameFromHostname(hostname);
       if (!/^[a-z](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(name)) throw new Error(name);
@@ -276,7 +276,7 @@ t.test('keys are found next to comments, strings and nested brackets', async (t)
     const { line, column } = locateKey(text, steps);
     t.equal(`${line}:${column}`, place, steps.join('.'));
   }
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.string({ unit: fc.constantFrom('a', '=', '"', "'", '[', ']', '\n', '#', '\\', ' '), maxLength: 60 }),
       (any) => {

@@ -108,7 +108,7 @@ class Shell {
   /** Performs `first`, and each action that the state machine returns after it. */
   async #runActions(first: InstallerAction, link: BootServerLink): Promise<void> {
     this.#isBusy = true;
-    for (let action: InstallerAction | undefined = first; action !== undefined; ) {
+    for (let action: InstallerAction | undefined = first; action !== undefined;) {
       const current: InstallerAction = action;
       say(`${current.order.name} ${PROGRESS_TEXTS[current.type]}`);
       try {

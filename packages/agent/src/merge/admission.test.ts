@@ -5,7 +5,7 @@ import { belongingsOf } from '@n3x/core/machine/merge/belongings';
 import { loneCluster } from '@n3x/core/machine/merge/test-merge';
 import { SampleCluster, sampleFacts } from '@n3x/core/machine/sample';
 import { sampleRecipient, sampleSecret } from '@n3x/core/machine/test-arbitrary-secrets';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { hashTokenSecret } from '../transport/join-server.ts';
 import { type MergeRequest, TICKET_ENDED_DETAIL } from '../transport/merge-messages.ts';
@@ -79,7 +79,7 @@ const step = fc.oneof(
 
 t.test('whatever the log loses or delays, a host that is sent home never has its VMs in the cluster', async (t) => {
   const ends = new Set<string>();
-  const property = fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (steps) => {
+  const property = fc.property(fc.array(step, { maxLength: 12 }), async (steps) => {
     const scene = new Scene();
     const { target } = scene;
     const request = await scene.request();

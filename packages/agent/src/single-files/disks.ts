@@ -190,7 +190,7 @@ export async function backupDisks(restic: Restic, id: string): Promise<SavedDisk
 async function readImage(path: string, offset: number, length: number): Promise<Buffer> {
   await using file = await open(path, 'r');
   const data = Buffer.alloc(length);
-  for (let done = 0; done < length; ) {
+  for (let done = 0; done < length;) {
     const { bytesRead } = await file.read(data, done, length - done, offset + done);
     if (bytesRead === 0) break;
     done += bytesRead;

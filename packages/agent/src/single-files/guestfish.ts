@@ -127,7 +127,7 @@ export class Guestfish {
     let isComplete = false;
     try {
       // Hold back the last bytes of the output, because they may be the end mark.
-      for (let held = Buffer.alloc(0); held.toString('latin1') !== end; ) {
+      for (let held = Buffer.alloc(0); held.toString('latin1') !== end;) {
         const next = await this.#chunks.next();
         signal.throwIfAborted();
         const all = Buffer.concat([held, next.value]);

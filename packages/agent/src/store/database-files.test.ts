@@ -1,6 +1,6 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Level } from 'level';
 import t, { type Test } from 'tap';
 import { scratch } from '../base/test-scratch.ts';
@@ -49,11 +49,11 @@ t.test('a log cut off anywhere is fine, one with a changed byte is not', async (
   t.equal(findLogDamage(log), undefined);
   t.equal(findLogDamage(new Uint8Array()), undefined);
   const position = fc.nat(log.length - 1);
-  fc.assert(
+  await fc.assert(
     fc.property(position, (length) => findLogDamage(log.subarray(0, length)) === undefined),
     { numRuns: 30 },
   );
-  fc.assert(
+  await fc.assert(
     // Not in the last record, of 30 bytes: a change of its length looks like a cut.
     fc.property(fc.nat(log.length - 31), fc.integer({ min: 1, max: 255 }), (at, mask) => {
       const bad = Uint8Array.from(log);
@@ -80,7 +80,7 @@ t.test('a changed byte in a table is found', async (t) => {
   for (const table of tables) {
     t.equal(findTableDamage(table), undefined);
     // The last 48 bytes have padding in them.
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(table.length - 49), fc.integer({ min: 1, max: 255 }), (at, mask) => {
         const bad = Uint8Array.from(table);
         bad[at] = (bad[at] ?? 0) ^ mask;
@@ -88,7 +88,7 @@ t.test('a changed byte in a table is found', async (t) => {
       }),
       { numRuns: 60 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(table.length - 1), (length) => findTableDamage(table.subarray(0, length)) !== undefined),
     );
   }
@@ -128,7 +128,7 @@ t.test('a manifest lists the existing tables', async (t) => {
 
 t.test('no input makes a check throw', async (t) => {
   const bytes = fc.uint8Array({ maxLength: 300 });
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, (content) => {
       findLogDamage(content);
       tablesOf(content);

@@ -82,7 +82,7 @@ t.test('many megabytes arrive unaltered, and a slow reader holds the writer back
   write();
   // Nobody reads, so windows and buffers limit the data in transit.
   await until('the writer is held back', () => blocked && far.readableLength > 0);
-  for (let last = -1; last !== written; ) {
+  for (let last = -1; last !== written;) {
     last = written;
     await new Promise((resolve) => setTimeout(resolve, 50));
   }

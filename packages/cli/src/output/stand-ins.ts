@@ -113,7 +113,7 @@ export class StandIns {
   #replaceNames(text: string): string {
     const all = pieces(text);
     let result = '';
-    for (let at = 0; at < all.length; ) {
+    for (let at = 0; at < all.length;) {
       let name = '';
       let best = all[at];
       let next = at + 1;

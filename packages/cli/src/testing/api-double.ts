@@ -191,6 +191,7 @@ export class ApiDouble {
       write: (chunk, _encoding, done) => queueMicrotask(() => stream.write(chunk, done)),
       final: (done) => queueMicrotask(() => stream.end(done)),
     });
+    // @ts-expect-error: @types/node knows such a pair only of web streams.
     const tunnel = Duplex.from({ readable: stream, writable: answer });
     tunnel.on('error', () => stream.destroy());
     try {

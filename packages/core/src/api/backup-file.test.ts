@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { N3xError } from '../base/errors.ts';
 import { BACKUP_MAGIC, type BackupHeader, BackupReader, writeBackup } from './backup-file.ts';
@@ -46,7 +46,7 @@ const records = fc.array(fc.tuple(fc.string({ minLength: 1, maxLength: 40 }), fc
 });
 
 t.test('what is written is read, however it is cut', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(records, fc.integer({ min: 1, max: 400 }), (pairs, cut) => {
       const back = read(whole(HEADER, pairs), cut);
       return (
@@ -74,7 +74,7 @@ t.test('any flipped bit and any cut is found', async () => {
     ['cluster', Uint8Array.of(1, 2, 3)],
     ['vm/a', new Uint8Array(50).fill(9)],
   ]);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(bytes.length - 1), fc.nat(7), (at, bit) => {
       const bad = bytes.slice();
       bad[at] = (bad[at] ?? 0) ^ (1 << bit);
@@ -82,7 +82,7 @@ t.test('any flipped bit and any cut is found', async () => {
     }),
     { numRuns: 2_000 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(bytes.length - 1), (length) =>
       ['N3X_CORRUPT', 'N3X_INVALID'].includes(codeOf(() => read(bytes.subarray(0, length)))),
     ),

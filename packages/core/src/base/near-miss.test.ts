@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { editDistance, nearest } from './near-miss.ts';
 
@@ -16,7 +16,7 @@ t.test('finds the slip of a hand', async (t) => {
 
 t.test('distance is symmetric, zero for equals only, and honours its limit', async (t) => {
   const word = fc.string({ maxLength: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(word, word, fc.nat(5), (a, b, limit) => {
       const whole = editDistance(a, b, 24);
       t.notOk(whole !== editDistance(b, a, 24), 'symmetric');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { allowedFields, LEFT_OUT } from '../api/support-fields.ts';
 import { Redactor } from './redaction.ts';
@@ -20,7 +20,7 @@ t.test('a secret is removed from any text, also within base64', async (t) => {
       return !redactor.clean(text).includes(secret) && redactor.places(btoa(text)).length > 0;
     },
   );
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
 });
 
 t.test('secrets that are cut off, overlap, are long, or are part of a file', async (t) => {

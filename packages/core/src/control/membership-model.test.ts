@@ -3,7 +3,7 @@
  * each plan is carried out. Every change is judged by counting, and once nothing happens any more the steps have
  * to come to an end, at voters that no other choice would better.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { applyConfState } from '../machine/apply.ts';
 import { SAMPLE_START_MS, SampleCluster } from '../machine/sample.ts';
@@ -327,7 +327,7 @@ t.test('changes are safe, come to an end, and end at the best voters', async (t)
     rested++;
     changes += more;
   };
-  fc.assert(property(plan, count), { numRuns: 400 });
+  await fc.assert(property(plan, count), { numRuns: 400 });
   t.ok(rested > 100 && changes > 50, `${rested} came to rest, after ${changes} changes`);
 });
 
@@ -365,16 +365,16 @@ const PLANTED: Readonly<Record<string, Planner>> = {
 
 for (const [name, planner] of Object.entries(PLANTED)) {
   t.test(`it is found when ${name}`, async (t) => {
-    const details = fc.check(
+    const search = fc.assert(
       property(planner, () => undefined),
       { numRuns: 20_000, endOnFailure: true },
     );
-    t.ok(details.failed, `after ${details.numRuns} runs`);
+    await t.rejects(search, /^Property failed/);
   });
 }
 
 t.test('a host that comes and goes for ever is not given a vote again and again', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1_000, max: 200_000 }), { minLength: 20, maxLength: 40 }), (spells) => {
       const model = new Model();
       for (let number = 2; number <= 5; number++) model.join(`n${number}`, 'auto', '');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { Command } from '../machine/command.ts';
 import type { CommandResult } from '../machine/command-result.ts';
@@ -420,7 +420,7 @@ t.test('names, members and generations are looked after', (t) => {
   t.end();
 });
 
-t.test('whatever is asked in whatever order, a set ends as asked', (t) => {
+t.test('whatever is asked in whatever order, a set ends as asked', async () => {
   const wish = fc.oneof(
     fc.record({ kind: fc.constant('scale' as const), n: fc.nat(4) }),
     fc.record({ kind: fc.constant('update' as const), n: fc.constantFrom(64, 65, 66, 67, 68) }),
@@ -429,7 +429,7 @@ t.test('whatever is asked in whatever order, a set ends as asked', (t) => {
     fc.record({ kind: fc.constant('work' as const), n: fc.nat(4) }),
     fc.record({ kind: fc.constant('run' as const), n: fc.nat(2) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(wish, { maxLength: 40 }), fc.integer({ min: 1, max: 3 }), (wishes, maxUnavailable) => {
       const lab = new Lab();
       lab.make(3, { maxUnavailable });
@@ -452,7 +452,6 @@ t.test('whatever is asked in whatever order, a set ends as asked', (t) => {
     }),
     { numRuns: 60 },
   );
-  t.end();
 });
 
 t.test('no rollback of a set gives any member a removed key', async (t) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { bestExchange, type Contender, chooseVoters, crowding, voterCount } from './voters.ts';
 
@@ -70,7 +70,7 @@ const bears = (set: readonly Contender[]): number =>
   set.filter(({ alive }) => alive).length - (Math.floor(set.length / 2) + 1);
 
 t.test('what is chosen bears no fewer failures than every other choice, and is as many as can be had', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(arbitraryContenders, wantedVoters, (contenders, wanted) => {
       const chosen = chooseVoters(contenders, wanted, 0);
       let most = Number.NEGATIVE_INFINITY;
@@ -90,7 +90,7 @@ t.test('what is chosen bears no fewer failures than every other choice, and is a
 });
 
 t.test('a living voter loses its vote only when there are too many', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(arbitraryContenders, wantedVoters, (contenders, wanted) => {
       const chosen = chooseVoters(contenders, wanted, 0);
       const dropped = contenders.filter((one) => one.votes && one.alive && !chosen.includes(one));
@@ -100,7 +100,7 @@ t.test('a living voter loses its vote only when there are too many', async () =>
 });
 
 t.test('choosing again changes nothing', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(arbitraryContenders, wantedVoters, (contenders, wanted) => {
       const ids = new Set(chooseVoters(contenders, wanted, 0).map(({ id }) => id));
       const after = contenders
@@ -119,7 +119,7 @@ t.test('exchanges one by one lead to the best set of voters, and end there', asy
   ];
   const less = (a: readonly [number, number], b: readonly [number, number]): boolean =>
     a[0] < b[0] || (a[0] === b[0] && a[1] < b[1]);
-  fc.assert(
+  await fc.assert(
     fc.property(arbitraryContenders, wantedVoters, (drawn, wanted) => {
       const contenders = drawn.map((one) => ({ ...one, alive: true, well: true }));
       let set = chooseVoters(contenders, wanted, 0);

@@ -1,6 +1,6 @@
 /** The shortcuts of a forecast change no result. */
 import { deepStrictEqual } from 'node:assert';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { runToEnd } from '../base/steps.ts';
 import { applyConfState, rehearse } from '../machine/apply.ts';
@@ -64,7 +64,7 @@ t.test('a rehearsed command has the effect of an applied one', async (t) => {
       deepStrictEqual(differences(withoutHistory(real.state), withoutHistory(copy)), []);
     }
   });
-  t.doesNotThrow(() => fc.assert(property, RUNS));
+  await t.resolves(fc.assert(property, RUNS));
 });
 
 t.test('the scheduler decides the same in steps', async (t) => {
@@ -76,7 +76,7 @@ t.test('the scheduler decides the same in steps', async (t) => {
       whole.filter(({ type }) => type !== 'vmUnplaceable'),
     );
   });
-  t.doesNotThrow(() => fc.assert(property, RUNS));
+  await t.resolves(fc.assert(property, RUNS));
 });
 
 t.test('one copy for all hosts gives the same forecasts as a copy for each', async (t) => {
@@ -85,5 +85,5 @@ t.test('one copy for all hosts gives the same forecasts as a copy for each', asy
     const each = [...state.hosts()].map((host) => runToEnd(forecastHost(snapshot, host, 'dies')));
     deepStrictEqual(runToEnd(forecastDeaths(snapshot)), each);
   });
-  t.doesNotThrow(() => fc.assert(property, RUNS));
+  await t.resolves(fc.assert(property, RUNS));
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { hypervisorSchema, vmSpecSchema } from '../model/vm/vm.ts';
 import { type FlakeInput, findUnsupported, writeFlake } from './flake-writer.ts';
@@ -108,7 +108,7 @@ t.test('what a hypervisor cannot do is named', async (t) => {
 });
 
 t.test('names of modules become file names, whatever they are', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.string({ unit: 'grapheme', minLength: 1, maxLength: 128 }),
       fc.string({ minLength: 1 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { expression, nixName, nixString, nixValue } from './nix-text.ts';
 
@@ -30,7 +30,7 @@ t.test('every string reads back as itself', async () => {
   const tricky = fc
     .array(fc.constantFrom('$', '{', '}', '"', '\\', "'", '\n', '\r', '\t', 'n', 'a', ' ', '#', 'é'))
     .map((c) => c.join(''));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(tricky, fc.string({ unit: 'grapheme' })), (text) => readNixString(nixString(text)) === text),
   );
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { inlineOf } from './flake-writer.ts';
 import { guestFiles, settingsDisk } from './settings.ts';
@@ -36,7 +36,7 @@ t.test('ssh is open to a network only if there is no other way in', async (t) =>
 
 t.test('the disk has whole sectors, whatever a key says', async () => {
   const comment = fc.string({ unit: 'grapheme', maxLength: 3000, size: 'max' }).filter((text) => !/[\n\0]/.test(text));
-  fc.assert(
+  await fc.assert(
     fc.property(comment, (text) => new TextEncoder().encode(settingsDisk({ file: [text] })).length % 4096 === 0),
   );
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { ARCHIVE_BYTES, Archive, PAGE_BYTES } from './archive.ts';
 import { mergedSeries, seriesOf } from './points.ts';
@@ -73,7 +73,7 @@ t.test('each view has the average, the peak and the gaps of the samples', async 
     const archive = record(samples);
     return SPANS.every((seconds) => isAsModel(archive, samples, seconds, endOf(samples)));
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
 });
 
 t.test('a view covers its span without holes, in few steps', async (t) => {
@@ -84,7 +84,7 @@ t.test('a view covers its span without holes, in few steps', async (t) => {
     const isEven = steps.every(({ atMs }, at) => atMs === firstMs + at * stepSeconds * 1000);
     return isEven && steps.length <= 402 && steps.at(-1)?.atMs === startOf(nowMs, stepSeconds * 1000);
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
   t.same(
     SPANS.map((seconds) => new Archive().view(seconds, START_MS).stepSeconds),
     [60, 300, 1800, 7200],
@@ -107,7 +107,7 @@ t.test('a move between two minutes loses nothing, and a repeated or returned han
     again.add(present.steps(), nowMs);
     return [present, again].every((one) => SPANS.every((seconds) => isAsModel(one, samples, seconds, nowMs)));
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
 });
 
 t.test('of a minute on two hosts, the fuller average and the higher peak stay', async (t) => {
@@ -123,7 +123,7 @@ t.test('the changed pages are all that a save must write', async (t) => {
     for (const at of archive.changedPages) file.set(archive.bytes.subarray(at, at + PAGE_BYTES), at);
     return isSame(file, archive.bytes);
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
   t.equal(record(steady(START_MS, 60, 1)).changedPages.size, 2, 'ten minutes take two pages');
 });
 
@@ -139,7 +139,7 @@ t.test('damage makes gaps of the steps that it hits, and never a wrong figure', 
     const after = Object.values(new Archive(bytes).steps()).flat();
     return after.length >= before.length - 3 && after.every((step) => known.has(JSON.stringify(step)));
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
   for (const byte of [0, 0xff])
     t.same(new Archive(new Uint8Array(ARCHIVE_BYTES).fill(byte)).steps(), { minutes: [], halfHours: [] });
 });
@@ -159,7 +159,7 @@ t.test('a wrong clock costs only the slots that it wrote, and recording goes on'
     const count = (level: number) => steps.filter(({ figures }) => figures[0]?.peak === level).length;
     return count(5) >= 60 - 11 && count(7) === 60 && count(1000) === 0;
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
 });
 
 t.test('a clock that stands still or goes back keeps a minute and the memory bounded', async (t) => {
@@ -188,7 +188,7 @@ t.test('with any clock and a late timer, each minute gets six samples, and one o
     const isBounded = samples.every(({ waitMs }) => waitMs >= SAMPLE_MS / 2 && waitMs <= 1.5 * SAMPLE_MS);
     return isBounded && minutes.every((one) => one.length === 6 && one.filter(({ hasPools }) => hasPools).length === 1);
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
 });
 
 t.test('the series of several hosts join step by step', async (t) => {

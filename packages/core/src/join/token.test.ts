@@ -29,7 +29,7 @@ const token: fc.Arbitrary<JoinToken> = fc
   .map(([random, cluster, addresses]) => makeToken(random, Buffer.from(cluster).toString('hex'), addresses));
 
 t.test('a token reads back as it was written, also when it was wrapped', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(token, (value) => {
       const text = encodeToken(value);
       const wrapped = `  ${text.slice(0, 60)}\r\n  ${text.slice(60)}\n`;
@@ -78,7 +78,7 @@ t.test('three IPv4 members make a line that can be pasted', async (t) => {
 
 t.test('a changed, lost or doubled character is found', async (t) => {
   const anyChar = fc.constantFrom(...'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_!? ');
-  fc.assert(
+  await fc.assert(
     fc.property(token, fc.nat(), anyChar, fc.constantFrom('change', 'drop', 'double'), (value, where, char, how) => {
       const text = encodeToken(value);
       const at = where % text.length;
@@ -92,7 +92,7 @@ t.test('a changed, lost or doubled character is found', async (t) => {
 });
 
 t.test('no text makes the parser throw', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         fc.string(),
@@ -124,7 +124,7 @@ t.test('what cannot be written is refused with a code', async (t) => {
 });
 
 t.test('peer ids: key to text and back, and nothing else is taken for one', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(bytes(32), (key) => {
       const peerId = keyToPeerId(key);
       t.match(peerId, /^12D3KooW/);

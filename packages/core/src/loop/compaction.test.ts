@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { Entry } from '../raft/types.ts';
 import { Compaction, type CompactionOptions } from './compaction.ts';
@@ -94,7 +94,7 @@ t.test('a log of few large entries is cut for its bytes', async (t) => {
 });
 
 t.test('the log is bounded, whatever is needed and however large the entries are', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.integer({ min: 1, max: 60 }), fc.constantFrom(0, 1, 50, 900), fc.nat(600)), {
         maxLength: 30,

@@ -1,5 +1,5 @@
 /** Moves from end to end without a log between: the leader's plans, the state machine and the hosts' reconcilers. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { drainProgress } from '../control/drain-progress.ts';
 import type { VmSpecInput } from '../model/vm/vm.ts';
@@ -202,7 +202,7 @@ t.test('a plan evens out the hosts, and a second one finds nothing to gain', (t)
   t.end();
 });
 
-t.test('whatever happens on the way, no VM runs twice, and all come to rest', (t) => {
+t.test('whatever happens on the way, no VM runs twice, and all come to rest', async () => {
   const step = fc.oneof(
     fc.record({ do: fc.constantFrom('lead', 'host', 'host', 'host', 'wait'), id: fc.integer({ min: 1, max: 3 }) }),
     fc.record({
@@ -214,7 +214,7 @@ t.test('whatever happens on the way, no VM runs twice, and all come to rest', (t
       id: fc.integer({ min: 1, max: 3 }),
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 60, size: 'max' }), (steps) => {
       const fleet = new Fleet();
       for (const name of ['web1', 'web2', 'web3', 'web4']) fleet.create(name, { vcpu: 3 });
@@ -234,7 +234,6 @@ t.test('whatever happens on the way, no VM runs twice, and all come to rest', (t
     }),
     { numRuns: 60 },
   );
-  t.end();
 });
 
 function act(fleet: Fleet, what: string, id: number): void {

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { SeededRandom } from '../base/random.ts';
 import { SampleCluster } from '../machine/sample.ts';
@@ -62,7 +62,7 @@ function arrivingChunks(link: SnapshotChunk[], random: SeededRandom): SnapshotCh
 }
 
 t.test('a snapshot arrives whole over a link that loses, doubles and reorders', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 1_000_000 }), fc.integer({ min: 0, max: 60 }), (seed, count) => {
       const random = new SeededRandom(seed);
       const all = records(count, 20_000);

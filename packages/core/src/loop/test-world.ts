@@ -199,7 +199,7 @@ export class TestWorld {
 
   /** Lets time pass, tick by tick. */
   run(ms: number): void {
-    for (const end = this.nowMs + ms; this.nowMs < end; ) {
+    for (const end = this.nowMs + ms; this.nowMs < end;) {
       this.nowMs += this.#options.tickMs ?? DEFAULT_LOOP_OPTIONS.tickMs;
       for (const host of this.hosts.values()) {
         host.loop.clock(this.nowMs);

@@ -1,5 +1,5 @@
 import { equal } from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { z } from 'zod';
 import { applyEmpty, applyProposal } from './apply.ts';
@@ -15,14 +15,13 @@ import { fresh, LIMITS, take } from './test-steps.ts';
 
 const RUNS = { numRuns: 200 };
 
-t.test('every command that is made here fits the schema', (t) => {
-  fc.assert(
+t.test('every command that is made here fits the schema', async () => {
+  await fc.assert(
     fc.property(arbitraryStep, (step) => {
       if (step.type === 'command') commandSchema.parse(step.make(fresh()));
     }),
     RUNS,
   );
-  t.end();
 });
 
 t.test('a compiled schema reads each command like the plain one, also with one wrong field', async (t) => {
@@ -48,11 +47,11 @@ t.test('a compiled schema reads each command like the plain one, also with one w
       equal(JSON.stringify(fast.safeParse(command).data), JSON.stringify(commandSchema.safeParse(command).data));
     }
   });
-  t.doesNotThrow(() => fc.assert(property, { numRuns: 5_000 }));
+  await t.resolves(fc.assert(property, { numRuns: 5_000 }));
 });
 
-t.test('whatever is applied, the invariants hold after every entry', (t) => {
-  fc.assert(
+t.test('whatever is applied, the invariants hold after every entry', async () => {
+  await fc.assert(
     fc.property(fc.array(arbitraryStep, { minLength: 30, maxLength: 80, size: 'max' }), (steps) => {
       const state = fresh();
       for (const step of steps) {
@@ -63,11 +62,10 @@ t.test('whatever is applied, the invariants hold after every entry', (t) => {
     }),
     RUNS,
   );
-  t.end();
 });
 
-t.test('the stored records are the state, at every entry', (t) => {
-  fc.assert(
+t.test('the stored records are the state, at every entry', async () => {
+  await fc.assert(
     fc.property(fc.array(arbitraryStep, { maxLength: 40, size: 'max' }), (steps) => {
       const state = fresh();
       const stored = new Map(sampleRecords());
@@ -87,11 +85,10 @@ t.test('the stored records are the state, at every entry', (t) => {
     }),
     { numRuns: 100 },
   );
-  t.end();
 });
 
-t.test('two hosts that apply the same come to the same, also one that was restored midway', (t) => {
-  fc.assert(
+t.test('two hosts that apply the same come to the same, also one that was restored midway', async (t) => {
+  await fc.assert(
     fc.property(fc.array(arbitraryStep, { maxLength: 40, size: 'max' }), fc.nat(40), (steps, midway) => {
       const first = fresh();
       let second = fresh();
@@ -108,11 +105,10 @@ t.test('two hosts that apply the same come to the same, also one that was restor
     }),
     { numRuns: 100 },
   );
-  t.end();
 });
 
-t.test('a retried request takes effect once', (t) => {
-  fc.assert(
+t.test('a retried request takes effect once', async (t) => {
+  await fc.assert(
     fc.property(fc.array(arbitraryStep, { maxLength: 20, size: 'max' }), arbitraryStep, (steps, last) => {
       if (last.type !== 'command') return;
       const state = fresh();
@@ -130,7 +126,6 @@ t.test('a retried request takes effect once', (t) => {
     }),
     { numRuns: 50 },
   );
-  t.end();
 });
 
 t.test('results are kept for as many requests as is said', (t) => {
@@ -177,8 +172,8 @@ t.test('before its first snapshot a host refuses everything, and keeps nothing',
   t.end();
 });
 
-t.test('proposals survive their encoding', (t) => {
-  fc.assert(
+t.test('proposals survive their encoding', async (t) => {
+  await fc.assert(
     fc.property(arbitraryStep, (step) => {
       if (step.type !== 'command') return;
       const proposal: Proposal = {
@@ -191,7 +186,6 @@ t.test('proposals survive their encoding', (t) => {
     }),
     { numRuns: 50 },
   );
-  t.end();
 });
 
 t.test('a history that runs over stays bounded and in order', (t) => {
@@ -216,9 +210,8 @@ t.test('a history that runs over stays bounded and in order', (t) => {
   t.end();
 });
 
-t.test('arbitrary configurations are sorted and disjoint', (t) => {
-  fc.assert(fc.property(arbitraryConfState, (conf) => conf.voters.every((id) => !conf.learners.includes(id))));
-  t.end();
+t.test('arbitrary configurations are sorted and disjoint', async () => {
+  await fc.assert(fc.property(arbitraryConfState, (conf) => conf.voters.every((id) => !conf.learners.includes(id))));
 });
 
 t.test(

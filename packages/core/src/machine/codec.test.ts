@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { Command } from './command.ts';
 import { decodeProposal, encodeProposal } from './proposal-codec.ts';
@@ -16,9 +16,9 @@ t.test('equal values have equal bytes, whatever the order of their keys', (t) =>
   t.end();
 });
 
-t.test('plain values survive', (t) => {
+t.test('plain values survive', async (t) => {
   const value = fc.jsonValue({ maxDepth: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(value, (plain) => {
       const text = JSON.stringify(plain);
       if (text.includes('__proto__')) return;
@@ -26,7 +26,6 @@ t.test('plain values survive', (t) => {
     }),
     { numRuns: 100 },
   );
-  t.end();
 });
 
 t.test('numbers of every size survive', (t) => {
@@ -64,7 +63,7 @@ t.test('records survive', (t) => {
   t.end();
 });
 
-t.test('what is no proposal is refused and never thrown', (t) => {
+t.test('what is no proposal is refused and never thrown', async (t) => {
   const command = { type: 'vmDelete', name: 'web' } as const;
   const good = encodeProposal({ format: 2, requestId: 'r', atMs: 0, command });
   t.match(decodeProposal(new Uint8Array()), { ok: false, reason: 'malformed' });
@@ -77,7 +76,7 @@ t.test('what is no proposal is refused and never thrown', (t) => {
   t.match(decodeProposal(new Uint8Array([2, ...encodeValue([1])])), { ok: false, reason: 'malformed' });
   const other = encodeValue({ requestId: 'r', atMs: 0, command: { ...command, name: 'No' } });
   t.match(decodeProposal(new Uint8Array([2, ...other])), { ok: false, reason: 'malformed', message: /command.name/ });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 64 }), (tail) => {
       decodeProposal(new Uint8Array([2, ...tail]));
     }),
@@ -87,7 +86,6 @@ t.test('what is no proposal is refused and never thrown', (t) => {
   const deep = new Uint8Array(1 + 200_000).fill(0x91);
   deep[0] = 2;
   t.match(decodeProposal(deep), { ok: false, reason: 'malformed' });
-  t.end();
 });
 
 t.test('an object in order stays itself, and what is made from it keeps its parts', async (t) => {

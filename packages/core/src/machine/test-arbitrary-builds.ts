@@ -1,5 +1,5 @@
 /** Random commands about builds: their sources, and the standby hosts that hold them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SOURCE_ROLES } from '../model/vm/built.ts';
 import type { Command } from './command.ts';
 import type { ClusterState } from './state/state.ts';

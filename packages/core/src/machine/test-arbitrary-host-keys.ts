@@ -1,5 +1,5 @@
 /** Random commands about the keys of hosts. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Command } from './command.ts';
 
 /** Commands for hosts with these names and ids. */

@@ -1,5 +1,5 @@
 /** Random commands about moves and drains, for property tests. Most of them fit the current state. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Host } from '../model/host/host.ts';
 import { moveOf, moveTargetId } from '../model/move/move.ts';
 import { type Vm, vmVolumes } from '../model/vm/vm.ts';

@@ -1,5 +1,5 @@
 /** Random histories of a VM with its own images and shares, for property tests. Most steps fit the current state. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type VmSpecInput, vmVolumes } from '../model/vm/vm.ts';
 import type { DataPlace } from '../model/volume/data-place.ts';
 import type { Command } from './command.ts';

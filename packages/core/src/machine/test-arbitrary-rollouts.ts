@@ -1,5 +1,5 @@
 /** Random commands about rollouts. Most of them fit the current state. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isFinished, needsRevision, type Rollout } from '../model/rollout/rollout.ts';
 import { isTaken, type RolloutHost } from '../model/rollout/rollout-host.ts';
 import type { Command } from './command.ts';

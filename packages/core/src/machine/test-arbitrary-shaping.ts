@@ -1,5 +1,5 @@
 /** Random commands about link profiles and shaped hosts. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { builtInParams } from '../model/host/link-profile.ts';
 import type { Command } from './command.ts';
 import type { ClusterState } from './state/state.ts';

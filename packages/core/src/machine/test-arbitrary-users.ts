@@ -1,5 +1,5 @@
 /** Random commands about users, keys and policies, for property tests. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Grant } from '../model/user/role.ts';
 import { keyIdOf } from '../model/user/user.ts';
 import type { Command } from './command.ts';

@@ -1,5 +1,5 @@
 /** Random commands about volumes, for property tests. Most of them fit the current state. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 import type { Command } from './command.ts';
 import type { ClusterState } from './state/state.ts';

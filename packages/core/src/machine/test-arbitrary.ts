@@ -1,5 +1,5 @@
 /** Random steps for property tests. They use few names and hosts, so that commands interact. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isLeaving } from '../model/move/move.ts';
 import { type NetworkSpec, networkSpecSchema } from '../model/network/network.ts';
 import { type Vm, type VmPhase, type VmSpecInput, vmSpecSchema } from '../model/vm/vm.ts';

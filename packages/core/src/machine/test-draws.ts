@@ -1,5 +1,5 @@
 /** What the generators of random commands share. */
-import type fc from 'fast-check';
+import type * as fc from 'fast-check';
 
 /** The values that an arbitrary generates. */
 export type Drawn<Arbitrary> = Arbitrary extends fc.Arbitrary<infer Value> ? Value : never;

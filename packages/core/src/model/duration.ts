@@ -2,8 +2,7 @@
 
 /** Result of reading a duration. */
 export type DurationResult =
-  | { readonly ok: true; readonly ms: number }
-  | { readonly ok: false; readonly reason: string };
+  { readonly ok: true; readonly ms: number } | { readonly ok: false; readonly reason: string };
 
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 

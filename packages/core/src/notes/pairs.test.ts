@@ -1,6 +1,6 @@
 /** Random sequences of the verbs that change a VM's name, place, data or existence, against what its user expects to stay. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { selects } from '../machine/backup/due.ts';
 import { checkInvariants } from '../machine/invariants.ts';
@@ -174,11 +174,10 @@ for (const [kind, numRuns] of [
     const opening = ['rollbackWithData', 'reapply', 'addVolumeAndFail', 'detach', 'limitLoss', 'failover'].filter(
       (one) => names.includes(one),
     );
-    fc.assert(property, {
+    await fc.assert(property, {
       examples: [[[], [...opening, ...names]]],
       numRuns,
       endOnFailure: true,
-      includeErrorInReport: true,
     });
     t.strictSame([...accepted].sort(), names.sort());
   });

@@ -19,8 +19,7 @@ export type CommandOutcome =
 
 /** The outcome of a client's read. `ready`: the state now includes everything up to `index`. */
 export type ReadOutcome =
-  | { readonly type: 'ready'; readonly index: number }
-  | { readonly type: 'failure'; readonly failure: ClientFailure };
+  { readonly type: 'ready'; readonly index: number } | { readonly type: 'failure'; readonly failure: ClientFailure };
 
 /** What the shell (the daemon or simulator around the loop) must implement to serve clients. */
 export interface ClientPort {

@@ -18,8 +18,7 @@ export type DeployRequest =
 
 /** The answer to a request. The host's own state has the change by then. */
 export type DeployOutcome =
-  | { readonly ok: true; readonly changed: boolean }
-  | { readonly ok: false; readonly error: ErrorBody };
+  { readonly ok: true; readonly changed: boolean } | { readonly ok: false; readonly error: ErrorBody };
 
 export type DeployInput =
   /** The last hand-over since the host's boot, or none. It comes again after a restart of the daemon. */

@@ -35,8 +35,7 @@ export interface StorageWrite {
 
 /** The outcome of a write. After a failed write the store is unusable until a restart, so the loop must stop. */
 export type StorageOutcome =
-  | { readonly ok: true }
-  | { readonly ok: false; readonly reason: 'full' | 'readOnly' | 'io'; readonly message: string };
+  { readonly ok: true } | { readonly ok: false; readonly reason: 'full' | 'readOnly' | 'io'; readonly message: string };
 
 /** What the host must implement to store data. */
 export interface StoragePort {

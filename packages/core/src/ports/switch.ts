@@ -53,14 +53,7 @@ export type SwitchAction =
  * - `reverted`: the timer has fired.
  */
 export type SwitchPhase =
-  | 'sending'
-  | 'interrupted'
-  | 'refused'
-  | 'unknown'
-  | 'activating'
-  | 'trial'
-  | 'kept'
-  | 'reverted';
+  'sending' | 'interrupted' | 'refused' | 'unknown' | 'activating' | 'trial' | 'kept' | 'reverted';
 
 /** The last switch of a process. It outlives the daemon, and ends with the process. */
 export interface ObservedSwitch {

@@ -155,8 +155,7 @@ export interface ObservedSystem {
  * succeed.
  */
 export type SystemOutcome =
-  | { readonly ok: true }
-  | { readonly ok: false; readonly message: string; readonly final?: true };
+  { readonly ok: true } | { readonly ok: false; readonly message: string; readonly final?: true };
 
 /** What the host must implement to change its system. */
 export interface SystemPort {

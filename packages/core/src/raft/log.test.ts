@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { RaftLog } from './log.ts';
 import { MemoryStorage } from './memory-storage.ts';
@@ -104,8 +104,8 @@ function agrees({ log, terms, last, compacted }: ModelledLog, maxBytes: number):
   return some.length <= 1 || size <= maxBytes;
 }
 
-t.test('a log behaves like an array, wherever its entries are', (t) => {
-  fc.assert(
+t.test('a log behaves like an array, wherever its entries are', async (t) => {
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 60 }), fc.nat(40), (commands, maxBytes) => {
       const model = new ModelledLog();
       for (const c of commands) {
@@ -120,7 +120,6 @@ t.test('a log behaves like an array, wherever its entries are', (t) => {
     }),
     { numRuns: 500 },
   );
-  t.end();
 });
 
 t.test('the search for a common prefix skips terms that cannot match (Raft 5.3)', (t) => {

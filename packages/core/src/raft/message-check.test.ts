@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { SeededRandom } from '../base/random.ts';
 import { MemoryStorage } from './memory-storage.ts';
@@ -52,10 +52,10 @@ function anyMessage(value: fc.Arbitrary<number>): fc.Arbitrary<Message> {
   );
 }
 
-t.test('no message from outside breaks a node, nor what it has committed', (t) => {
+t.test('no message from outside breaks a node, nor what it has committed', async () => {
   const start = fc.constantFrom('follower', 'candidate', 'leader');
   const messages = fc.array(fc.oneof(anyMessage(small), anyMessage(number)), { maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(start, messages, (role, list) => {
       const node = new NodeUnderTest({
         log: [1, 1, 1],
@@ -73,7 +73,6 @@ t.test('no message from outside breaks a node, nor what it has committed', (t) =
     }),
     { numRuns: 2000 },
   );
-  t.end();
 });
 
 t.test('each fault has a name', (t) => {

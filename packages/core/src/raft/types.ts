@@ -98,8 +98,7 @@ export interface MsgProp extends MessageBase {
 
 /** An entry without a position. */
 export type ProposedEntry =
-  | { readonly type: 'normal'; readonly data: Uint8Array }
-  | { readonly type: 'confChange'; readonly change: ConfChange };
+  { readonly type: 'normal'; readonly data: Uint8Array } | { readonly type: 'confChange'; readonly change: ConfChange };
 
 /** AppendEntries. */
 export interface MsgApp extends MessageBase {

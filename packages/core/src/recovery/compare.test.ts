@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { N3xError } from '../base/errors.ts';
 import type { ConfState } from '../raft/types.ts';
@@ -103,7 +103,7 @@ t.test('what may be lost depends on who is missing', async (t) => {
 t.test('isQuorum agrees with counting', async () => {
   const ids = [1, 2, 3, 4, 5, 6];
   const subset = fc.subarray(ids);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.subarray(ids, { minLength: 1 }), subset, subset, (voters, outgoing, present) => {
       const half = (list: number[]) =>
         list.length === 0 || list.filter((id) => present.includes(id)).length > list.length / 2;
@@ -272,18 +272,18 @@ const chosen = (nodes: number, mask: number) => {
 };
 
 t.test('the survivor that is chosen has all that any survivor knows to be committed', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(history, ([nodes, steps, mask]) => wrong(nodes, steps, chosen(nodes, mask)) === undefined),
     { numRuns: 20_000 },
   );
 });
 
 t.test('choosing by the length of the log alone is found out', async (t) => {
-  const details = fc.check(
+  const search = fc.assert(
     fc.property(history, ([nodes, steps, mask]) => wrong(nodes, steps, chosen(nodes, mask), true) === undefined),
     { numRuns: 20_000 },
   );
-  t.equal(details.failed, true);
+  await t.rejects(search, /^Property failed/);
 });
 
 t.test('a survivor whose state differs is chosen only if it knows more, and then with a warning', async (t) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { applyConfState, applyProposal } from '../machine/apply.ts';
 import type { Command } from '../machine/command.ts';
@@ -212,7 +212,7 @@ t.test('a bare host takes the place of its name, or is a new one', async (t) => 
 });
 
 t.test('whatever the state, its successor is sound and holds the same VMs', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(arbitraryStep, { maxLength: 60 }), (steps) => {
       const { state } = new SampleCluster();
       for (const [at, step] of steps.entries()) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { planSets } from '../control/vm-sets.ts';
 import { applyConfState } from '../machine/apply.ts';
@@ -144,7 +144,7 @@ const arbitraryHistory = fc.array(arbitraryStep, { minLength: 60, maxLength: 150
 
 t.test('every state survives the loss of its hosts', async () => {
   const histories = fc.oneof(arbitraryHistory, arbitraryDataHistory, arbitraryMirrorHistory, arbitraryPlacesHistory);
-  fc.assert(
+  await fc.assert(
     fc.property(histories, fc.boolean(), (play, keepsPlace) => {
       const { meta, records } = lose(play().state, 'n1', { keepsPlace });
       const state = ClusterState.fromRecords(meta.index, records);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { misfits } from '../machine/placement/fit.ts';
 import { SampleCluster } from '../machine/sample.ts';
@@ -305,7 +305,7 @@ const rules: fc.Arbitrary<Rules> = fc.oneof(
     .map((limit): Rules => ({ limits: [{ ...limit, max: 1 }] })),
 );
 
-t.test('a pass places each VM where one would that looked at every host, and apply agrees', (t) => {
+t.test('a pass places each VM where one would that looked at every host, and apply agrees', async (t) => {
   const vm = fc.record({
     memoryMib: fc.constantFrom(512, 4096, 6000),
     app: fc.constantFrom(undefined, 'a', 'b'),
@@ -314,7 +314,7 @@ t.test('a pass places each VM where one would that looked at every host, and app
     port: fc.constantFrom(undefined, undefined, 8080),
   });
   const host = fc.record({ zone: fc.constantFrom('a', 'b', ''), cost: fc.constantFrom(0, 2) });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(vm, { maxLength: 24, size: 'max' }),
       fc.array(host, { minLength: 1, maxLength: 5 }),
@@ -346,5 +346,4 @@ t.test('a pass places each VM where one would that looked at every host, and app
     ),
     { numRuns: 150 },
   );
-  t.end();
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { checkInvariants } from '../machine/invariants.ts';
 import { SampleCluster } from '../machine/sample.ts';
@@ -146,35 +146,37 @@ t.test('explanations and passes are bounded', (t) => {
   t.end();
 });
 
-t.test('whatever is asked for, apply accepts what the scheduler decides, and the second pass decides nothing', (t) => {
-  const size = fc.record({
-    memoryMib: fc.constantFrom(512, 2048, 6000, 20_000),
-    vcpu: fc.integer({ min: 1, max: 9 }),
-    zone: fc.constantFrom(undefined, 'even', 'odd'),
-    port: fc.constantFrom(undefined, 8080, 8081),
-  });
-  fc.assert(
-    fc.property(fc.array(size, { maxLength: 20, size: 'max' }), fc.integer({ min: 1, max: 4 }), (sizes, count) => {
-      const cluster = hosts(count);
-      sizes.forEach(({ memoryMib, vcpu, zone, port }, i) => {
-        const forwards = port === undefined ? [] : [{ guestPort: 80, hostPort: port }];
-        cluster.create(`v${i}`, {
-          memoryMib,
-          vcpu,
-          placement: { requireLabels: zone === undefined ? {} : { zone } },
-          source: { kind: 'inline', interfaces: [{ type: 'user' }], forwards },
+t.test(
+  'whatever is asked for, apply accepts what the scheduler decides, and the second pass decides nothing',
+  async (t) => {
+    const size = fc.record({
+      memoryMib: fc.constantFrom(512, 2048, 6000, 20_000),
+      vcpu: fc.integer({ min: 1, max: 9 }),
+      zone: fc.constantFrom(undefined, 'even', 'odd'),
+      port: fc.constantFrom(undefined, 8080, 8081),
+    });
+    await fc.assert(
+      fc.property(fc.array(size, { maxLength: 20, size: 'max' }), fc.integer({ min: 1, max: 4 }), (sizes, count) => {
+        const cluster = hosts(count);
+        sizes.forEach(({ memoryMib, vcpu, zone, port }, i) => {
+          const forwards = port === undefined ? [] : [{ guestPort: 80, hostPort: port }];
+          cluster.create(`v${i}`, {
+            memoryMib,
+            vcpu,
+            placement: { requireLabels: zone === undefined ? {} : { zone } },
+            source: { kind: 'inline', interfaces: [{ type: 'user' }], forwards },
+          });
         });
-      });
-      pass(cluster);
-      // A reason given early in the pass may name what was free then.
-      pass(cluster);
-      t.equal(pass(cluster).length, 0);
-      t.same(checkInvariants(cluster.state), []);
-    }),
-    { numRuns: 60 },
-  );
-  t.end();
-});
+        pass(cluster);
+        // A reason given early in the pass may name what was free then.
+        pass(cluster);
+        t.equal(pass(cluster).length, 0);
+        t.same(checkInvariants(cluster.state), []);
+      }),
+      { numRuns: 60 },
+    );
+  },
+);
 
 t.test('a host without a fencing watchdog is for VMs that need none, whoever waits beside them', (t) => {
   const cluster = new SampleCluster();

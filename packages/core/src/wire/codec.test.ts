@@ -180,7 +180,7 @@ function reason(bytes: Uint8Array): string {
 const pack = (value: unknown): Uint8Array => new Packr({ useRecords: false }).pack(value);
 
 t.test('every message reads back as it was written', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(peerMessage, (message) => {
       t.strictSame(decodePeerMessage(encodePeerMessage(message)), message);
     }),
@@ -200,7 +200,7 @@ t.test('a message owns its bytes', async (t) => {
 });
 
 t.test('garbage is refused with a typed error, whatever it is', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       t.ok(attempt(bytes) instanceof WireError);
     }),
@@ -212,7 +212,7 @@ t.test(
   'a message with bytes changed, cut or added is another message or is refused, and nothing else happens',
   async (t) => {
     const harm = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(peerMessage, harm, fc.nat(), fc.uint8Array({ maxLength: 3 }), (message, changes, cut, tail) => {
         const whole = encodePeerMessage(message);
         const bytes = new Uint8Array([...whole.subarray(0, 1 + (cut % whole.length)), ...tail]);
@@ -226,7 +226,7 @@ t.test(
 );
 
 t.test('any MessagePack value that is not a message is refused', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.anything({ withNullPrototype: false, maxDepth: 3 }), (value) => {
       let bytes: Uint8Array;
       try {

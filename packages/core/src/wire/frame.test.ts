@@ -17,7 +17,7 @@ function decode(decoder: FrameDecoder, pieces: readonly Uint8Array[]): Uint8Arra
 }
 
 t.test('payloads come back whole and in order, however the stream is cut', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(payloads, fc.array(fc.nat(), { maxLength: 20 }), (sent, points) => {
       const decoder = new FrameDecoder();
       t.strictSame(decode(decoder, cut(encodeFrames(sent), points)), sent);
@@ -39,7 +39,7 @@ t.test('pieces may be overwritten once they were taken', async (t) => {
 });
 
 t.test('an end inside a frame is truncation, also inside its length', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 1, maxLength: 30 }), fc.nat(), (payload, point) => {
       const bytes = encodeFrames([payload]);
       const decoder = new FrameDecoder();
@@ -68,7 +68,7 @@ t.test('an empty frame and one over the limit are refused, before anything of it
 });
 
 t.test('garbage ends in a typed error or waits for more', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 30 }), { maxLength: 10 }), (pieces) => {
       const decoder = new FrameDecoder(64);
       try {

@@ -32,12 +32,12 @@ t.test('of another version only the version is read', async (t) => {
 });
 
 t.test('anything else is refused with a typed error', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
       t.throws(() => decodeHello(bytes, 1), { name: WireError.name });
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(encodeHello(HELLO).length - 1), (length) => {
       t.throws(() => decodeHello(encodeHello(HELLO).slice(0, length), 1), { name: WireError.name });
     }),

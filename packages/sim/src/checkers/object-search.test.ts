@@ -1,5 +1,5 @@
 import { SeededRandom } from '@n3x/core/base/random';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { History, type RecordedOperation } from '../workloads/history.ts';
 import type { Answer, Operation } from '../workloads/operation.ts';
@@ -70,9 +70,9 @@ const histories = fc
     return history;
   });
 
-t.test('the search agrees with trying everything', (t) => {
+t.test('the search agrees with trying everything', async (t) => {
   const seen = { linearizable: 0, violated: 0, gaveUp: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(histories, (history) => {
       const recorded = history.objects.get(OBJECT) ?? [];
       const { type } = searchHistory(TOKEN_MODEL, recorded);
@@ -83,11 +83,10 @@ t.test('the search agrees with trying everything', (t) => {
   );
   t.ok(seen.linearizable > 200 && seen.violated > 200, JSON.stringify(seen));
   t.equal(seen.gaveUp, 0);
-  t.end();
 });
 
-t.test('judged bit by bit a history is judged as in one go', (t) => {
-  fc.assert(
+t.test('judged bit by bit a history is judged as in one go', async () => {
+  await fc.assert(
     fc.property(histories, fc.integer({ min: 1, max: 4 }), (history, every) => {
       const recorded = history.objects.get(OBJECT) ?? [];
       const expected = searchHistory(TOKEN_MODEL, recorded).type;
@@ -118,7 +117,6 @@ t.test('judged bit by bit a history is judged as in one go', (t) => {
     }),
     { numRuns: 1_000 },
   );
-  t.end();
 });
 
 /** A token as it should be, and clients of which some never hear of what they did. */

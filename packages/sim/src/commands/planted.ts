@@ -17,8 +17,7 @@ export interface PlantedData {
 
 /** Messages from the thread of a program. */
 export type PlantedMessage =
-  | { readonly type: 'out' | 'err'; readonly line: string }
-  | { readonly type: 'exit'; readonly code: number };
+  { readonly type: 'out' | 'err'; readonly line: string } | { readonly type: 'exit'; readonly code: number };
 
 /** The planted bug with this name. Throws `N3X_INVALID` when there is none. */
 export function plantedBug(name: string): Mutation {

@@ -1,6 +1,6 @@
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { runRaftScript } from '../script/raft-script.ts';
 import { canonical, NO_RENAMING, renamings } from './canonical.ts';
@@ -141,8 +141,8 @@ t.test('names change what is a name and nothing else', (t) => {
   t.end();
 });
 
-t.test('rows come out as they went in', (t) => {
-  fc.assert(
+t.test('rows come out as they went in', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.boolean(), fc.array(fc.nat(1_000_000), { maxLength: 300 }))), (moves) => {
       const queue = new RowQueue();
       const model: number[][] = [];
@@ -158,7 +158,6 @@ t.test('rows come out as they went in', (t) => {
     }),
     { numRuns: 30 },
   );
-  t.end();
 });
 
 t.test('states are met once, and the way back to each is known', (t) => {

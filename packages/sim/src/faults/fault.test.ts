@@ -1,5 +1,5 @@
 import { SeededRandom } from '@n3x/core/base/random';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { PROFILES } from '../profiles/profile.ts';
 import { FAULT_FORMS, formatFault, formatSchedule, parseSchedule, parseTime } from './fault.ts';
@@ -70,7 +70,7 @@ const anyFault: fc.Arbitrary<Fault> = fc.oneof(
 
 t.test('every schedule can be written and read again', async (t) => {
   const kinds = new Set<string>();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.record({ atMs: time, fault: anyFault }), { maxLength: 20 }), (faults) => {
       for (const { fault } of faults) kinds.add(fault.type);
       const sorted: TimedFault[] = [...faults].sort((a, b) => a.atMs - b.atMs);

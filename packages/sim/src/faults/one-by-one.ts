@@ -45,7 +45,7 @@ export function oneByOne(
 ): TimedFault[] {
   const randomBetween = ([min, max]: readonly [number, number]): number => min + random.below(max - min);
   const faults: TimedFault[] = [];
-  for (let atMs = FIRST_FAULT_MS + random.below(2_000); atMs < durationMs; ) {
+  for (let atMs = FIRST_FAULT_MS + random.below(2_000); atMs < durationMs;) {
     const host = random.below(2) === 0 ? 'leader' : (names[random.below(names.length)] ?? 'leader');
     const forMs = randomBetween(FAULT_DURATION_MS);
     const kinds: readonly Fault[] = [

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { Arguments } from './arguments.ts';
 import { type Directive, parseDirective, runScript } from './datadriven.ts';
@@ -19,14 +19,14 @@ t.test('arguments are words, pairs and lists', (t) => {
   t.end();
 });
 
-t.test('a script that expects what it gets is written back byte for byte', (t) => {
+t.test('a script that expects what it gets is written back byte for byte', async () => {
   const word = fc.stringMatching(/^[a-z0-9]{1,6}$/);
   const block = fc.record({
     comment: fc.boolean(),
     input: fc.array(word, { maxLength: 2 }),
     output: fc.array(word, { minLength: 1, maxLength: 3 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(block, { maxLength: 8 }), (blocks) => {
       const outputs: string[] = [];
       const text = blocks
@@ -39,7 +39,6 @@ t.test('a script that expects what it gets is written back byte for byte', (t) =
       return runScript('x', text, handle, { rewrite: false }) === text;
     }),
   );
-  t.end();
 });
 
 t.test('a difference is shown with its place, and rewriting puts the actual output in', (t) => {

@@ -57,7 +57,7 @@ export function parseDirective(line: string, position: string): Pick<Directive, 
 export function runScript(path: string, text: string, handle: Handler, options: { readonly rewrite: boolean }): string {
   const lines = text.split('\n');
   const out: string[] = [];
-  for (let i = 0; i < lines.length; ) {
+  for (let i = 0; i < lines.length;) {
     const first = lines[i] ?? '';
     const position = `${path}:${i + 1}`;
     out.push(first);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { minimise } from './delta-debugging.ts';
 
@@ -15,7 +15,7 @@ t.test('nothing is left of what fails without anything', async (t) => {
 
 t.test('of items that fail together those are left, and nothing else', async (t) => {
   const cases = fc.uniqueArray(fc.integer({ min: 0, max: 99 }), { minLength: 1, maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(cases, fc.integer({ min: 100, max: 120 }), (culprits, count) => {
       const all = Array.from({ length: count }, (_, at) => at);
       const left = minimise(all, (items) => culprits.every((culprit) => items.includes(culprit)));
@@ -30,7 +30,7 @@ t.test('where more than one set fails, no item of what is left can be left out',
     minLength: 1,
     maxLength: 4,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(sets, (culprits) => {
       const fails = (items: readonly number[]): boolean =>
         culprits.some((set) => set.every((culprit) => items.includes(culprit)));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { encodeRun } from './encode.ts';
 import { COLUMNS, decodeRun, type RecordedRun, type Tables } from './page/recording.ts';
@@ -32,7 +32,7 @@ t.test('every whole number comes back, in every column', async (t) => {
     fc.oneof(fc.integer({ min: 0, max: 300 }), fc.maxSafeInteger(), fc.constantFrom(0, 127, 128, -1, -64, -65)),
     { minLength: 1, maxLength: 40 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, (values) => {
       // Differences have to be whole numbers that can be told apart, too.
       const small = values.map((value) => value % 2 ** 51);

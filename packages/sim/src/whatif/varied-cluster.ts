@@ -104,7 +104,7 @@ export function variedCluster(random: Random): World {
   const commands: Command[] = [];
   for (let at = 1; at <= hosts; at++)
     commands.push({ type: 'hostSet', name: `n${at}`, labels: { zone: `z${at % 2}` } });
-  for (let vcpuLeft = (hosts * SIMULATED_FACTS.vcpu * (30 + random.below(81))) / 100; vcpuLeft > 0; ) {
+  for (let vcpuLeft = (hosts * SIMULATED_FACTS.vcpu * (30 + random.below(81))) / 100; vcpuLeft > 0;) {
     const name = `vm${commands.length}`;
     const size = { vcpu: 1 + random.below(5), memoryMib: 1024 * (1 + random.below(8)) };
     const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, ...size, ...oneOf(random, TRAITS) });

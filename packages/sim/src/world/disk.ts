@@ -38,8 +38,7 @@ export interface Stored {
 
 /** The result of reading the disk. */
 export type DiskLoad =
-  | { readonly ok: true; readonly state: StoredState }
-  | { readonly ok: false; readonly error: N3xError };
+  { readonly ok: true; readonly state: StoredState } | { readonly ok: false; readonly error: N3xError };
 
 /**
  * The kind of a crash, which decides the writes it can lose. `process`: only unfinished writes. `power`: all unsynced

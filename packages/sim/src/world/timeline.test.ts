@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { Timeline } from './timeline.ts';
 
 t.test('events happen by time, then by order of scheduling', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 0, max: 20 }), { maxLength: 200 }), (delays) => {
       const timeline = new Timeline();
       const happened: { delay: number; order: number }[] = [];

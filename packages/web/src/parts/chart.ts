@@ -131,7 +131,7 @@ function optionsOf(
 /** Draws the chart. It is hidden from screen readers, because the numbers beside it give the same information. */
 export function Chart(chartProps: ChartProps): View {
   const ref = useRef<HTMLDivElement>(null);
-  const plot = useRef<Plot>();
+  const plot = useRef<Plot>(undefined);
   const props = useRef(chartProps);
   props.current = chartProps;
   useLayoutEffect(() => {

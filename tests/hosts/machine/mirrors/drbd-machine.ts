@@ -37,7 +37,7 @@ export async function startDrbdMachine(
     outfile: program,
     platform: 'node',
     format: 'esm',
-    target: 'node24',
+    target: 'node26',
   });
   const engine = import.meta.resolve('@n3x/agent/drivers/storage/mirrors/engine');
   await copyFile(fileURLToPath(new URL('fence-peer.sh', engine)), handler);

@@ -73,7 +73,7 @@ export class MirrorMachine {
       write: false,
       platform: 'node',
       format: 'esm',
-      target: 'node24',
+      target: 'node26',
     });
     const handler = fileURLToPath(
       new URL('fence-peer.sh', import.meta.resolve('@n3x/agent/drivers/storage/mirrors/engine')),

@@ -1,12 +1,12 @@
 import { text } from 'node:stream/consumers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { call, FLAKE_SPEC, serve } from '../test-cluster.ts';
 import { isLargeList, listText } from './large-list.ts';
 
 t.test('pieces make the same document', async (t) => {
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.jsonValue(), { maxLength: 600, size: 'max' }), fc.nat(), async (items, index) => {
+    fc.property(fc.array(fc.jsonValue(), { maxLength: 600, size: 'max' }), fc.nat(), async (items, index) => {
       const list = { items, index, stale: false };
       t.notOk(
         JSON.stringify(JSON.parse(await text(listText(list)))) !== JSON.stringify({ index, stale: false, items }),

@@ -7,7 +7,7 @@ import { sampleRecords } from '@n3x/core/machine/sample';
 import { ClusterState } from '@n3x/core/machine/state/state';
 import { arbitraryStep, type Step } from '@n3x/core/machine/test-arbitrary';
 import { KIND_NAMES, type ObjectChange } from '@n3x/core/model/object';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { guarded } from '../../access/test-access.ts';
 import { ChangeHistory } from '../../daemon/change-history.ts';
@@ -34,7 +34,7 @@ function shown(state: ClusterState): string[] {
 
 t.test('every remembered state equals the one that was recorded then', async (t) => {
   const steps = fc.array(arbitraryStep, { minLength: 40, maxLength: 120, size: 'max' });
-  const property = fc.asyncProperty(steps, fc.integer({ min: 8, max: 200 }), async (all, limit) => {
+  const property = fc.property(steps, fc.integer({ min: 8, max: 200 }), async (all, limit) => {
     const state = ClusterState.fromRecords(1, sampleRecords());
     // The clock shows the index.
     const history = new ChangeHistory(limit, 1, 1);

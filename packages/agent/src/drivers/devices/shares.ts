@@ -98,7 +98,7 @@ export async function startShare(
       stdio: [input.fd, output.fd, output.fd],
     });
   }
-  for (const deadline = performance.now() + START_TIMEOUT_MS; !(await layout.has(vm, socket)); ) {
+  for (const deadline = performance.now() + START_TIMEOUT_MS; !(await layout.has(vm, socket));) {
     if (performance.now() >= deadline) throw fail(`see ${hasUnits ? 'journalctl -t virtiofsd' : log} on ${name}`);
     await pause(POLL_MS, new AbortController().signal);
   }

@@ -114,7 +114,7 @@ export class NbdClient implements AsyncDisposable {
       const requests: Buffer[] = [];
       let at = 0;
       for (const range of joinRanges(ranges, 1)) {
-        for (let done = 0; done < range.length; ) {
+        for (let done = 0; done < range.length;) {
           const length = Math.min(UNIT_BYTES - ((range.offset + done) % UNIT_BYTES), range.length - done);
           pendingBuffers.set(requests.length, bytes.subarray(at, at + length));
           requests.push(encodeRequest(COMMAND.read, requests.length, { offset: range.offset + done, length }));
@@ -145,7 +145,7 @@ export class NbdClient implements AsyncDisposable {
     return this.#runSerially(async () => {
       let ranges: Range[] = [];
       let gap = 1;
-      for (let offset = 0; offset < bytes; ) {
+      for (let offset = 0; offset < bytes;) {
         const extents = await this.#readExtents({ offset, length: Math.min(STATUS_BYTES_MAX, bytes - offset) });
         for (let at = 0; at < extents.length && offset < bytes; at += 8) {
           const length = Math.min(extents.readUInt32BE(at), bytes - offset);
@@ -204,7 +204,7 @@ export class NbdClient implements AsyncDisposable {
   }
 
   async #readInto(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       if (this.#unreadBytes.length === 0) {
         const next = await this.#chunks.next();
         if (next.done === true) throw new Error('QEMU has closed the connection');

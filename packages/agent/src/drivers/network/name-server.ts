@@ -145,7 +145,7 @@ export class NameServer {
     const pid = await this.#pid();
     if (pid === undefined) return;
     signalProcess(pid, 'SIGTERM');
-    for (const end = performance.now() + START_TIMEOUT_MS; performance.now() < end; ) {
+    for (const end = performance.now() + START_TIMEOUT_MS; performance.now() < end;) {
       if ((await this.#pid()) !== pid) return;
       await new Promise((resolve) => setTimeout(resolve, 20));
     }

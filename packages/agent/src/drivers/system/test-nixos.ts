@@ -348,7 +348,7 @@ export class TestNixos {
 
   async #endProcesses(): Promise<void> {
     // A unit's process group is not enough: `timeout` makes its own, and a unit may start another one meanwhile.
-    for (let left = findMarked('N3X_TEST_HOST', this.directory); left.length > 0; ) {
+    for (let left = findMarked('N3X_TEST_HOST', this.directory); left.length > 0;) {
       // A script must not go on because its `sleep` has ended first.
       for (const found of left) signal(found, 'SIGSTOP');
       for (const found of left) signal(found, 'SIGKILL');

@@ -43,7 +43,7 @@ export class KernelFiles {
   async read(pattern: string, paths: readonly string[]): Promise<Lines> {
     const text = await this.#ask(`${pattern}\n${paths.join(' ')}\n`);
     const lines = new Map<string, string>();
-    for (let at = 0; at < text.length; ) {
+    for (let at = 0; at < text.length;) {
       await nextTurn();
       at = parseSlice(text, at, lines);
     }

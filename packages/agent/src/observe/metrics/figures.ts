@@ -125,7 +125,7 @@ export function* clusterFigures({ hostId, loop, meter }: MeteredMember, wallMs: 
 
 /** Yields all VMs in batches. Each batch uses a new iterator, because a change of the state invalidates the old one. */
 function* batchesOf(state: ClusterState): Generator<Vm[]> {
-  for (let from: string | undefined = ''; from !== undefined; ) {
+  for (let from: string | undefined = ''; from !== undefined;) {
     const batch: Vm[] = [];
     // Read one VM too many. Its name is where the next batch begins.
     for (const vm of state.vms(from)) if (batch.push(vm) > BATCH_SIZE) break;

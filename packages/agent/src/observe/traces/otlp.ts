@@ -91,7 +91,7 @@ export async function sendBatch(
   const delegate = createOtlpHttpExportDelegate(
     {
       url: endpoint,
-      // The library asks before each attempt, also after `signal`. A socket that begins aborted would crash Node 20.
+      // The library asks before each attempt, also after `signal`.
       async headers() {
         signal.throwIfAborted();
         return headers;

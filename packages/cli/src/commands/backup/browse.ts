@@ -43,7 +43,7 @@ export async function files(context: Context, args: readonly string[], flags: Fi
   const place = fileQueryOf(context, args, flags);
   const list = await lookUp(context, place);
   // Fetch further pages until the list is complete. `source` makes them come from the same backup or snapshot.
-  for (let page = list; page.files.length > 0 && list.files.length < list.total; ) {
+  for (let page = list; page.files.length > 0 && list.files.length < list.total;) {
     page = await lookUp(context, { ...place, ...list.source, offset: list.files.length });
     list.files.push(...page.files);
   }

@@ -33,7 +33,7 @@ export async function writeNew(
   for await (const piece of content) {
     // A piece is all zeros if it starts with a zero and equals itself shifted by one byte.
     const isZeros = piece[0] === 0 && Buffer.compare(piece.subarray(1), piece.subarray(0, -1)) === 0;
-    for (let written = 0; !isZeros && written < piece.length; )
+    for (let written = 0; !isZeros && written < piece.length;)
       written += (await file.write(piece, written, piece.length - written, offset + written)).bytesWritten;
     offset += piece.length;
   }

@@ -11,7 +11,7 @@ export class ByteReader {
 
   /** Yields the next `bytes` bytes in pieces, or by default the whole rest of the stream. */
   async *pieces(bytes = Number.POSITIVE_INFINITY): AsyncGenerator<Uint8Array> {
-    for (let left = bytes; left > 0; ) {
+    for (let left = bytes; left > 0;) {
       if (this.#buffered.length === 0) {
         const next = await this.#chunks.next();
         if (next.done === true) return;

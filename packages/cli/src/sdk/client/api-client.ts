@@ -450,7 +450,7 @@ export class ApiClient {
     const deadline = new Deadline(limitMs);
     let connectionError: ConnectionError | undefined;
     let noQuorumError: N3xError | undefined;
-    for (let tried = 0; tried < dialer.count && !signal.aborted; ) {
+    for (let tried = 0; tried < dialer.count && !signal.aborted;) {
       try {
         const connection = await withTimeLimit(limitMs, signal, (limit) => dialer.connect(limit, false));
         // If the user has set a timeout, the last host may use all that is left of it.

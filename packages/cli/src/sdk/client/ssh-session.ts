@@ -62,15 +62,12 @@ export function joinPipes(input: Readable, output: Writable): Duplex {
   return pipes;
 }
 
-/**
- * Wraps an HTTP/2 stream as a socket that closes when the other side has ended. It writes only single, non-empty
- * buffers, because Node 20 garbles the batch of a string and an empty chunk that its HTTP client writes.
- */
+/** Wraps an HTTP/2 stream as a socket that closes when the other side has ended. */
 function asSocket(stream: Duplex): Duplex {
   const socket = new Duplex({
     allowHalfOpen: false,
     read: () => void stream.resume(),
-    write: (chunk: Buffer, _encoding, done) => (chunk.length === 0 ? done() : void stream.write(chunk, done)),
+    write: (chunk: Buffer, _encoding, done) => void stream.write(chunk, done),
     final: (done) => {
       stream.end();
       done();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { parseDuration, parseSeconds, parseSince } from './duration.ts';
 import { parseLabels } from './labels.ts';
@@ -29,7 +29,7 @@ t.test('durations', async (t) => {
   }
   t.equal(parseSeconds('--ttl', '1h'), 3600);
   t.throws(() => parseSeconds('--ttl', '1500ms'), usage);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 9000 }), fc.integer({ min: 1, max: 59 }), (minutes, seconds) => {
       t.equal(parseDuration('x', `${minutes}m${seconds}s`), (minutes * 60 + seconds) * 1000);
     }),
@@ -48,7 +48,7 @@ t.test('times in the past', async (t) => {
 });
 
 t.test('whole numbers', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 1024 }), (value) => {
       t.equal(parseWholeNumber('--vcpu', String(value), 1, 1024), value);
     }),
@@ -114,7 +114,7 @@ t.test('forwarded ports', async (t) => {
   t.throws(() => parseForward('443,clsuter'), { message: /443,cluster/ });
   t.same(parseForward('80/tcp'), { guestPort: 80 });
   const port = fc.integer({ min: 1, max: 65_535 });
-  fc.assert(
+  await fc.assert(
     fc.property(port, port, (host, guest) => {
       t.same(parseForward(`${host}:${guest}/udp`), { protocol: 'udp', hostPort: host, guestPort: guest });
     }),
@@ -170,7 +170,7 @@ t.test('no text whatever makes a parser fail in another way', async (t) => {
     (text: string) => parseProbe('x', text),
     (text: string) => parseLabels('x', [text]),
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string(), fc.constantFrom(...parsers), (text, parse) => {
       try {
         parse(text);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { ControlFilter } from './control-filter.ts';
 
@@ -29,7 +29,7 @@ t.test('a sequence cut in two is still one', async (t) => {
 });
 
 t.test('whatever comes, no control but line ends, tabs and colours is shown', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 5 }), (pieces) => {
       const filter = new ControlFilter();
       const text = Buffer.concat(pieces.map((piece) => filter.push(piece))).toString('latin1');

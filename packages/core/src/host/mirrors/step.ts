@@ -7,8 +7,7 @@ import type { MirrorWork, ObservedMirror } from '../../ports/mirrors.ts';
 
 /** A command that the reconciler of mirrors proposes. */
 export type MirrorProposal =
-  | MirrorCommand
-  | Extract<Command, { type: 'volumesCreated' | 'volumeGrown' | 'vmMoveStreaming' }>;
+  MirrorCommand | Extract<Command, { type: 'volumesCreated' | 'volumeGrown' | 'vmMoveStreaming' }>;
 
 /** The next step for one mirror. */
 export interface MirrorStep {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { DriverAction } from '../../ports/driver.ts';
 import { ACTIONS_MAX } from './assigned.ts';
@@ -243,7 +243,7 @@ t.test('reports are made once', (t) => {
   t.end();
 });
 
-t.test('whatever happens, it comes to rest where the cluster wants it', (t) => {
+t.test('whatever happens, it comes to rest where the cluster wants it', async () => {
   const name = fc.constantFrom('a', 'b', 'c');
   const disturbance = fc.oneof(
     fc.record({
@@ -286,7 +286,7 @@ t.test('whatever happens, it comes to rest where the cluster wants it', (t) => {
     else if (verb === 'wait') host.nowMs += 3000;
     else if (verb === 'round') host.round();
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(disturbance, { maxLength: 40, size: 'max' }), (disturbances) => {
       const host = new Host();
       for (const { do: what, name: vm } of disturbances) {
@@ -317,7 +317,6 @@ t.test('whatever happens, it comes to rest where the cluster wants it', (t) => {
     }),
     { numRuns: 150 },
   );
-  t.end();
 });
 
 /** Makes the cluster of a host one that was recovered: everything after `lastIndex` is a time that it knows nothing of. */

@@ -25,8 +25,7 @@ export interface VolumeRequest {
  * reader should retry.
  */
 export type ServedVolume =
-  | { readonly ok: true; readonly volume: HostVolume }
-  | { readonly ok: false; readonly message: string };
+  { readonly ok: true; readonly volume: HostVolume } | { readonly ok: false; readonly message: string };
 
 /** The host that has the volume. */
 export interface ServingHost {

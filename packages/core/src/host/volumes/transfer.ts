@@ -16,8 +16,7 @@ export interface TransferInput extends CopyInput {
 
 /** The next action of a transfer, or the report of its end. */
 export type TransferStep =
-  | { readonly action: VolumeAction }
-  | { readonly report: VolumeCommand<'vmVolumesTransferred'> };
+  { readonly action: VolumeAction } | { readonly report: VolumeCommand<'vmVolumesTransferred'> };
 
 function isTransferred({ observed }: TransferInput, { type, index }: VolumeTransfer, { uid }: VmVolume): boolean {
   return type === 'adopt' ? observed.has(uid) : observed.get(uid)?.released === index;

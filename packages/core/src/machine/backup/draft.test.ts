@@ -286,7 +286,7 @@ t.test('any mix of rules comes back, and loses something only if no host fits', 
     { requiredKeys: [] },
   );
   const asked = fc.record({ placement, labels: fc.record({ app: fc.constantFrom('a', 'b') }) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(asked, fc.boolean()), { maxLength: 6 }), (all) => {
       const lab = new Lab();
       lab.report(3, { features: ['kvm', 'gpu'] }, { labels: { rack: 'a' } });

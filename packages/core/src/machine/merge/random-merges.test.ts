@@ -1,6 +1,6 @@
 /** Merges of clusters with random histories. */
 import { deepEqual, ok } from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { N3xError } from '../../base/errors.ts';
 import { reconcileSnapshots } from '../../host/snapshots/reconcile.ts';
@@ -80,7 +80,7 @@ t.test(
         deepEqual(checkInvariants(target.state), []);
       },
     );
-    fc.assert(property, { numRuns: 100, endOnFailure: true });
+    await fc.assert(property, { numRuns: 100, endOnFailure: true });
     t.ok(seen.merged > 0 && seen.refused > 0, JSON.stringify(seen));
   },
 );
@@ -164,6 +164,6 @@ t.test('with renumbered disks, the host removes no data that it kept in its own 
       );
     }
   });
-  fc.assert(property, { numRuns: 40, endOnFailure: true });
+  await fc.assert(property, { numRuns: 40, endOnFailure: true });
   t.ok(merges > 0, `${merges} merges`);
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { z } from 'zod';
 import { OBJECT_KINDS, SUBJECT_KINDS } from '../../model/object-kinds.ts';
@@ -30,7 +30,7 @@ t.test('a stamp that is older than the last writer stays older, and one that was
       index(0) === 0 && index(stamp) > 0 && pairs.every(([, writer]) => stamp < writer === index(stamp) < index(writer))
     );
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
 });
 
 /** The names of the fields in a JSON schema that pass a test, without those that users write. */

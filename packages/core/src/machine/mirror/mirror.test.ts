@@ -1,5 +1,5 @@
 /** The rules of mirrors that the simulation does not reach: pairing, removed hosts, room, and refusals. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { mirrorBlocker } from '../../host/mirrors/start-blocker.ts';
 import type { CommandResult } from '../command-result.ts';
@@ -143,6 +143,6 @@ await t.test(
       const { state } = play();
       return firstDifference(state, ClusterState.fromRecords(state.index, state.records())) === undefined;
     };
-    t.doesNotThrow(() => fc.assert(fc.property(arbitraryMirrorHistory, isRestored), { numRuns: 20 }));
+    await t.resolves(fc.assert(fc.property(arbitraryMirrorHistory, isRestored), { numRuns: 20 }));
   },
 );

@@ -1,6 +1,6 @@
 /** Random histories of a VM on a mirror, for property tests. Most steps fit the current state. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { moveOf } from '../../model/move/move.ts';
 import type { Command } from '../command.ts';
 import { MirrorLab } from './test-cluster.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { rebootObstacle } from '../host/reboot-obstacle.ts';
 import { said } from '../snapshot/test-cluster.ts';
@@ -40,7 +40,7 @@ t.test('a new system is sent at most once before it is kept, and never without a
     }
     return true;
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
 });
 
 t.test('a turn waits for its image, and the last two images stay', async (t) => {

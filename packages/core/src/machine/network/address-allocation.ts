@@ -35,8 +35,7 @@ export interface AddressDraft {
 
 /** The result. `refusal` says why the VM cannot get its addresses. */
 export type AddressResult =
-  | { readonly ok: true; readonly draft: AddressDraft }
-  | { readonly ok: false; readonly refusal: Verdict };
+  { readonly ok: true; readonly draft: AddressDraft } | { readonly ok: false; readonly refusal: Verdict };
 
 /** An allocation in progress. It collects its changes, and leaves the cluster's state untouched. */
 class Draft {

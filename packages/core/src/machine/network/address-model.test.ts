@@ -1,5 +1,5 @@
 /** The addresses that VMs get, against the plainest description of who should get which. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { allocatedTexts } from '../../model/network/allocated-texts.ts';
 import { networkSpecSchema } from '../../model/network/network.ts';
@@ -76,8 +76,8 @@ function endHolds(cluster: SampleCluster, count: number): void {
   if (through > freed) cluster.apply({ type: 'networkHoldEnd', name: 'lan', createdIndex, generation, through });
 }
 
-t.test('each VM gets the address that is due, also from a state that was read back', (t) => {
-  fc.assert(
+t.test('each VM gets the address that is due, also from a state that was read back', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 80, size: 'max' }), fc.nat(80), (steps, restoreAt) => {
       let cluster = new SampleCluster();
       cluster.apply({ type: 'networkCreate', name: 'lan', spec: SPEC });
@@ -109,5 +109,4 @@ t.test('each VM gets the address that is due, also from a state that was read ba
     }),
     { numRuns: 300 },
   );
-  t.end();
 });

@@ -60,7 +60,7 @@ function lab() {
 }
 
 t.test('after any history, one round gives wraps to exactly the readers', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(arbitrarySecretCommand, fc.integer({ min: 1, max: 4 })), { maxLength: 40, size: 'max' }),
       (steps) => {

@@ -1,5 +1,5 @@
 /** Random histories of a VM with data. The cluster of these tests checks all invariants after every entry. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { SnapshotControl } from '../../control/snapshots.ts';
 import { firstDifference } from '../invariants.ts';
@@ -8,7 +8,7 @@ import { arbitraryPlacesHistory } from '../test-arbitrary-places.ts';
 import { arbitraryDataHistory } from './test-arbitrary.ts';
 
 t.test('a restarted host has the same state and decides the same, and the disks end up as the log says', async (t) => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(arbitraryDataHistory, arbitraryPlacesHistory), (play) => {
       const lab = play();
       const restored = ClusterState.fromRecords(lab.state.index, lab.state.records());

@@ -1,5 +1,5 @@
 /** Random histories of a VM with data, for property tests. Most steps fit the current state. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SnapshotControl } from '../../control/snapshots.ts';
 import { vmVolumes } from '../../model/vm/vm.ts';
 import type { Command } from '../command.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { planCollection } from '../../collection/plan.ts';
 import { inStartOrder } from '../../model/start-order/start-order.ts';
@@ -111,7 +111,7 @@ t.test('a stop waits for the longest chain of successors, and the lease for a sh
 t.test('sorting keeps every item once, and without a cycle puts each after its predecessors', async () => {
   const edges = fc.array(fc.tuple(fc.nat(7), fc.nat(7)));
   const items = fc.shuffledSubarray([0, 1, 2, 3, 4, 5, 6, 7]);
-  fc.assert(
+  await fc.assert(
     fc.property(edges, items, fc.boolean(), (all, given, mayCycle) => {
       const used = all.filter(([from, to]) => mayCycle || to < from);
       const sorted = inStartOrder(given, (item) => used.filter(([from]) => from === item).map(([, to]) => to));

@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { encodeValue } from './record-codec.ts';
 import { RecordHash, recordHash } from './record-hash.ts';
 import { Ring } from './ring.ts';
 import { SortedKeys } from './sorted-keys.ts';
 
-t.test('a ring is the tail of a list', (t) => {
-  fc.assert(
+t.test('a ring is the tail of a list', async (t) => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(100)), fc.integer({ min: 1, max: 8 }), (values, capacity) => {
       const ring = new Ring<number>(capacity);
       values.forEach((value, i) => {
@@ -22,12 +22,11 @@ t.test('a ring is the tail of a list', (t) => {
   const ordered = new Ring<number>(4);
   for (const value of [1, 3, 5, 7, 9]) ordered.push(value);
   t.same([...ordered.from(ordered.firstNot((value) => value < 6))], [7, 9]);
-  t.end();
 });
 
-t.test('sorted keys are a sorted set', (t) => {
+t.test('sorted keys are a sorted set', async (t) => {
   const key = fc.constantFrom('a', 'b', 'ba', 'c', 'z', '');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(fc.boolean(), key)), key, (operations, from) => {
       const keys = new SortedKeys();
       const model = new Set<string>();
@@ -45,13 +44,12 @@ t.test('sorted keys are a sorted set', (t) => {
       t.equal(keys.size, model.size);
     }),
   );
-  t.end();
 });
 
-t.test('a record hash depends on the records and not on how they came', (t) => {
+t.test('a record hash depends on the records and not on how they came', async (t) => {
   const object = (text: string) => ({ text });
   const operation = fc.tuple(fc.constantFrom('a', 'b', 'c'), fc.constantFrom(null, 'x', 'y'));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation), (operations) => {
       const hash = new RecordHash();
       const model = new Map<string, string>();
@@ -67,7 +65,6 @@ t.test('a record hash depends on the records and not on how they came', (t) => {
     }),
   );
   t.equal(new RecordHash().digest(), '0000000000000000');
-  t.end();
 });
 
 t.test('a hundred thousand similar records have hashes of their own', (t) => {
@@ -79,7 +76,7 @@ t.test('a hundred thousand similar records have hashes of their own', (t) => {
   t.end();
 });
 
-t.test('two plain values have the same hash exactly when they have the same bytes', (t) => {
+t.test('two plain values have the same hash exactly when they have the same bytes', async (t) => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', '\u0101', '\u{1F427}'), maxLength: 3 });
   const leaf = fc.oneof(
     fc.constantFrom<unknown>(null, true, false, undefined, 0, 1, -1, 2 ** 32, 1.5, 0.1, '', '0', '1', 'null'),
@@ -105,12 +102,11 @@ t.test('two plain values have the same hash exactly when they have the same byte
     );
   };
   const bytes = (value: unknown): string => encodeValue(value).join(' ');
-  fc.assert(
+  await fc.assert(
     fc.property(object.filter(canBeStored), object.filter(canBeStored), (a, b) => {
       t.equal(recordHash('k', a) === recordHash('k', b), bytes(a) === bytes(b));
       t.equal(recordHash('k', a), recordHash('k', Object(reversed(a))), 'the order of keys counts for nothing');
       t.equal(bytes(a), bytes(reversed(a)));
     }),
   );
-  t.end();
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { differences, same, shown } from './difference.ts';
 
@@ -13,15 +13,14 @@ t.test('differences have dotted paths', (t) => {
   t.end();
 });
 
-t.test('the same is what has no differences', (t) => {
+t.test('the same is what has no differences', async (t) => {
   const value = fc.jsonValue({ maxDepth: 3 });
-  fc.assert(fc.property(value, value, (a, b) => same(a, b) === (differences(a, b).length === 0)));
-  fc.assert(fc.property(value, (a) => same(a, structuredClone(a))));
+  await fc.assert(fc.property(value, value, (a, b) => same(a, b) === (differences(a, b).length === 0)));
+  await fc.assert(fc.property(value, (a) => same(a, structuredClone(a))));
   t.ok(same({ a: undefined }, {}));
   t.ok(same({}, { a: undefined }));
   t.notOk(same({ constructor: 1 }, {}));
   t.notOk(same({}, { constructor: 1 }));
-  t.end();
 });
 
 t.test('values are shown short and on one line', (t) => {

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { sortKeys } from './key-order.ts';
 
 t.test('keys are sorted by code units, and it is told whether they were', async (t) => {
   const text = fc.string({ unit: fc.constantFrom('a', 'b', 'Z', '_', '\u{1F427}', '\uFF5E'), maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(text, { maxLength: 8 }), (keys) => {
       const sorted = [...keys].sort();
       const own = [...keys];

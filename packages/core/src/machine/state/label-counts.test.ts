@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { LabelCounts, type PlaceKey } from './label-counts.ts';
 
@@ -6,7 +6,7 @@ t.test('each place has its own counts, as if it had a table of its own', async (
   const label = fc.constantFrom('app=a', 'app=b');
   const place = fc.constantFrom<PlaceKey>(1, 2, 'z1');
   const change = fc.tuple(label, place, fc.constantFrom(1, -1));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(change), (changes) => {
       const counts = new LabelCounts();
       const model = new Map<PlaceKey, Map<string, number>>();

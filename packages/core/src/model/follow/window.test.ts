@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { isWithin, nextOpening, WEEKDAYS, type Window, windowText } from './window.ts';
 
@@ -15,7 +15,7 @@ t.test('a window is open when the clocks of its zone show one of its days and ho
     until: time,
     timeZone: fc.constantFrom('UTC', 'Asia/Kolkata', 'Pacific/Honolulu'),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(windows, fc.integer({ min: 1.7e12, max: 1.9e12 }), (window, nowMs) => {
       const { days, from, until, timeZone } = window;
       const now = new Date(nowMs).toLocaleTimeString('en-GB', { timeZone }).slice(0, 5);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import {
   DEFAULT_LEASE_TIMING,
@@ -11,8 +11,8 @@ import {
 
 t.test(
   'a host has ended what is fenced before the leader gives it away, however wrong both clocks are within the bound',
-  (t) => {
-    fc.assert(
+  async () => {
+    await fc.assert(
       fc.property(
         fc.integer({ min: 2_000, max: 60_000 }),
         fc.double({ min: 0.001, max: 0.2, noNaN: true }),
@@ -28,7 +28,6 @@ t.test(
         },
       ),
     );
-    t.end();
   },
 );
 

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { type FileSystemSpace, type Shortage, type SpacePlace, shortagesOf, shortageText } from './space.ts';
 
@@ -42,7 +42,7 @@ t.test('free space that wavers around a limit changes the report once, and real 
     }
     assert.notDeepEqual(shortagesOf(disk('data', 100 * GIB, limit * 1.5), shortages), first);
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
   const ofStore = shortagesOf(disk('store', 100 * GIB, GIB));
   t.same(shortagesOf(disk('data', 100 * GIB, 6 * GIB), ofStore), [], 'another file system has its own history');
 });

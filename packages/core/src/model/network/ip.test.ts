@@ -1,11 +1,11 @@
 import { isIPv4, isIPv6, SocketAddress } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { formatAddress, formatRange, formatSubnet, parseAddress, parseRange, parseSubnet } from './ip.ts';
 import { subnetSchema } from './ip-schema.ts';
 
 t.test('every address comes back from its text, in the form that the machine writes too', async () => {
-  fc.assert(
+  await fc.assert(
     fc.property(fc.bigInt({ min: 0n, max: 2n ** 128n - 1n }), fc.nat(7), (bits, zeros) => {
       // Runs of zeros, which shorten the text, are rare in random numbers.
       const value = bits & ~(0xffffffffn << BigInt(16 * zeros));
@@ -16,7 +16,7 @@ t.test('every address comes back from its text, in the form that the machine wri
       return new SocketAddress({ address: text, family: 'ipv6' }).address === text;
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 32 - 1 }), (number) => {
       const text = formatAddress({ family: 'ipv4', value: BigInt(number) });
       return isIPv4(text) && parseAddress(text)?.value === BigInt(number);
@@ -26,7 +26,7 @@ t.test('every address comes back from its text, in the form that the machine wri
 
 t.test('a text is an address when the machine says so too', async (t) => {
   const piece = fc.constantFrom('::', ':', '1', '0', 'ffff', '12345', '10.0.0.1', '.', '256', '01', 'g', 'FE80');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 12 }), (pieces) => {
       const text = pieces.join('');
       return (parseAddress(text) !== undefined) === (isIPv4(text) || isIPv6(text));

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { formatRetention, parseRetention, retained } from './retention.ts';
 
 t.test('months, years and days are those of the calendar', async (t) => {
   const times = fc.array(fc.integer({ min: 0, max: 60_000 }), { minLength: 1, maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(times, fc.integer({ min: 1, max: 400 }), (days, spread) => {
       const first = days[0] ?? 0;
       const items = days

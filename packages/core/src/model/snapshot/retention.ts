@@ -70,8 +70,7 @@ const SUFFIXES = ['', 'h', 'd', 'w', 'm', 'y'] as const;
 
 /** The result of parsing a retention. */
 export type RetentionResult =
-  | { readonly ok: true; readonly retention: Retention }
-  | { readonly ok: false; readonly reason: string };
+  { readonly ok: true; readonly retention: Retention } | { readonly ok: false; readonly reason: string };
 
 /** Parses a string like `3,24h,7d,4w,12m`. A number without a unit keeps that many of the newest items. */
 export function parseRetention(text: string): RetentionResult {

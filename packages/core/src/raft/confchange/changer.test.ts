@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { confStateOf, describeConfig, type GroupConfig, Tracker } from '../tracker/tracker.ts';
 import type { ConfChangeSingle } from '../types.ts';
@@ -42,13 +42,13 @@ function disjointDecisions(a: GroupConfig, b: GroupConfig): boolean {
   return false;
 }
 
-t.test('no step of any sequence of changes allows two disjoint majorities (thesis 4.1, 4.3)', (t) => {
+t.test('no step of any sequence of changes allows two disjoint majorities (thesis 4.1, 4.3)', async () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant('simple' as const), changes: fc.array(single, { minLength: 1, maxLength: 3 }) }),
     fc.record({ kind: fc.constant('enter' as const), changes: fc.array(single, { minLength: 1, maxLength: 5 }) }),
     fc.record({ kind: fc.constant('leave' as const), changes: fc.constant([]) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       const tracker = group('v1 v2 v3');
       for (const { kind, changes } of steps) {
@@ -69,11 +69,10 @@ t.test('no step of any sequence of changes allows two disjoint majorities (thesi
     }),
     { numRuns: 300 },
   );
-  t.end();
 });
 
-t.test('going through a joint configuration ends where single steps end', (t) => {
-  fc.assert(
+t.test('going through a joint configuration ends where single steps end', async () => {
+  await fc.assert(
     fc.property(fc.array(single, { minLength: 1, maxLength: 6 }), (changes) => {
       const stepwise = group('v1 v2 v3');
       for (const change of changes) {
@@ -87,11 +86,10 @@ t.test('going through a joint configuration ends where single steps end', (t) =>
     }),
     { numRuns: 500 },
   );
-  t.end();
 });
 
-t.test('a stored configuration is restored as it was', (t) => {
-  fc.assert(
+t.test('a stored configuration is restored as it was', async () => {
+  await fc.assert(
     fc.property(
       fc.array(single, { minLength: 1, maxLength: 6 }),
       fc.boolean(),
@@ -106,7 +104,6 @@ t.test('a stored configuration is restored as it was', (t) => {
     ),
     { numRuns: 500 },
   );
-  t.end();
 });
 
 t.test('what is refused says why', (t) => {
@@ -135,13 +132,12 @@ t.test('a demoted voter votes on until the joint configuration is left', (t) => 
   t.end();
 });
 
-t.test('the mini-language reads what it writes', (t) => {
-  fc.assert(
+t.test('the mini-language reads what it writes', async (t) => {
+  await fc.assert(
     fc.property(fc.array(single), (changes) => {
       t.same(parseChanges(describeChanges(changes)), changes);
     }),
   );
   t.throws(() => parseChanges('v1 x2'), { code: 'N3X_INVALID' });
   t.throws(() => parseChanges('v'), { code: 'N3X_INVALID' });
-  t.end();
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { describeJoint, describeJointAcked, isVoter, jointCommitted, jointIds, jointVote } from './joint.ts';
 import { majorityCommitted, majoritySize, majorityVote } from './majority.ts';
@@ -14,8 +14,8 @@ function bruteCommitted(voters: ReadonlySet<number>, acked: (id: number) => numb
   return 0;
 }
 
-t.test('commit indexes equal the definition', (t) => {
-  fc.assert(
+t.test('commit indexes equal the definition', async () => {
+  await fc.assert(
     fc.property(ids, acks, (list, acked) => {
       const voters = new Set(list);
       const indexer = (id: number): number => acked[id] ?? 0;
@@ -23,11 +23,10 @@ t.test('commit indexes equal the definition', (t) => {
       return committed === (voters.size === 0 ? Number.POSITIVE_INFINITY : bruteCommitted(voters, indexer));
     }),
   );
-  t.end();
 });
 
-t.test('a joint decision is that of both halves, in either order, and the empty half decides nothing', (t) => {
-  fc.assert(
+t.test('a joint decision is that of both halves, in either order, and the empty half decides nothing', async () => {
+  await fc.assert(
     fc.property(ids, ids, acks, (a, b, acked) => {
       const indexer = (id: number): number => acked[id] ?? 0;
       const x = new Set(a);
@@ -42,12 +41,11 @@ t.test('a joint decision is that of both halves, in either order, and the empty 
       );
     }),
   );
-  t.end();
 });
 
-t.test('votes equal the definition, whatever is still to come', (t) => {
+t.test('votes equal the definition, whatever is still to come', async () => {
   const votes = fc.array(fc.constantFrom(true, false, undefined), { minLength: 8, maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(ids, ids, votes, (a, b, cast) => {
       const known = new Map([...cast.entries()].flatMap(([id, v]) => (v === undefined ? [] : [[id, v] as const])));
       const result = (list: readonly number[]): string => {
@@ -65,7 +63,6 @@ t.test('votes equal the definition, whatever is still to come', (t) => {
       );
     }),
   );
-  t.end();
 });
 
 t.test('descriptions are stable', (t) => {

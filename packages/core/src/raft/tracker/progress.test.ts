@@ -1,15 +1,15 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { Inflights } from './inflights.ts';
 import { Progress } from './progress.ts';
 
-t.test('the window behaves like a list', (t) => {
+t.test('the window behaves like a list', async (t) => {
   const command = fc.oneof(
     fc.record({ add: fc.nat(9) }),
     fc.record({ free: fc.nat(40) }),
     fc.constant('reset' as const),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 20 }),
       fc.integer({ min: 1, max: 60 }),
@@ -40,7 +40,6 @@ t.test('the window behaves like a list', (t) => {
   const full = new Inflights(1, 10);
   full.add(1, 1);
   t.throws(() => full.add(2, 1), { name: 'InvariantError' });
-  t.end();
 });
 
 const follower = (match: number, next: number): Progress =>

@@ -142,7 +142,7 @@ export class MirrorContents {
     const atStart = this.#find(hostId, name)?.found;
     if (atStart === undefined || atStart.epoch !== (epoch ?? atStart.epoch)) return false;
     const writesBefore = (this.#attempts.push(content) - 1) * WRITES_PER_ATTEMPT;
-    for (let piece = 1; piece <= WRITES_PER_ATTEMPT; ) {
+    for (let piece = 1; piece <= WRITES_PER_ATTEMPT;) {
       const { engine, found } = this.#find(hostId, name) ?? {};
       if (!found?.isOpen || found.epoch !== atStart.epoch || found.client !== atStart.client) return false;
       const result = engine?.write(hostId, name, -(writesBefore + piece));

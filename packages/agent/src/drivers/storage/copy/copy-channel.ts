@@ -144,7 +144,7 @@ export class CopyChannel {
   /** Copies incoming bytes into frames. The stream may reuse its buffer afterwards. */
   #receiveBytes(piece: Uint8Array): void {
     if (!(this.#duplex instanceof Socket)) countTransferred(piece.length);
-    for (let at = 0; at < piece.length && this.#ending === undefined; ) {
+    for (let at = 0; at < piece.length && this.#ending === undefined;) {
       const part = piece.subarray(at, at + this.#filling.length - this.#filled);
       this.#filling.buffer.set(part, this.#filled);
       at += part.length;

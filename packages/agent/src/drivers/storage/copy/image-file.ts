@@ -169,7 +169,7 @@ export class ImageFile implements ImageReader {
     return this.#slots.transfers.run(async () => {
       let at = 0;
       for (const { offset, length } of union(ranges, [])) {
-        for (let done = 0; done < length; ) done += await transfer(at + done, length - done, offset + done);
+        for (let done = 0; done < length;) done += await transfer(at + done, length - done, offset + done);
         at += length;
       }
     });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { ByteRange } from '../pools/pool-driver.ts';
 import { checkRanges } from './range-frames.ts';
@@ -19,7 +19,7 @@ function bytesOf(ranges: readonly ByteRange[]): number[] {
 }
 
 t.test('operations on ranges agree with those on sets of bytes', async (t) => {
-  const result = fc.check(
+  const search = fc.assert(
     fc.property(lists, lists, (one, other) => {
       const a = new Set(bytesOf(one));
       const b = new Set(bytesOf(other));
@@ -37,5 +37,5 @@ t.test('operations on ranges agree with those on sets of bytes', async (t) => {
     }),
     { numRuns: 500 },
   );
-  t.same(result.counterexample, null);
+  await t.resolves(search);
 });

@@ -72,7 +72,7 @@ export function union(one: Ranges, other: Ranges): ByteRange[] {
 /** Cuts ranges at every multiple of `bytes`. */
 export function* cutAtMultiples(ranges: Ranges, bytes: number): Generator<ByteRange> {
   for (const range of ranges) {
-    for (let offset = range.offset; offset < endOf(range); ) {
+    for (let offset = range.offset; offset < endOf(range);) {
       const end = Math.min(endOf(range), (Math.floor(offset / bytes) + 1) * bytes);
       yield { offset, length: end - offset };
       offset = end;

@@ -120,7 +120,7 @@ for (const { keepsJournal, ...disks } of HOSTS) {
       const host = await DataHost.create(t, disks);
       const countdown = new Countdown(t, host, keepsJournal);
       let step = 0;
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         step += 1;
         await host.reset();
         const data = await prepare(host);

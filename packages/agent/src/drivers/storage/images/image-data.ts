@@ -34,7 +34,7 @@ async function* blocksOf(image: PooledImage, bytes: number, signal?: AbortSignal
     await file.read([next.value], block);
     return { range: next.value, block };
   };
-  for (let found = await read(); found !== undefined; ) {
+  for (let found = await read(); found !== undefined;) {
     signal?.throwIfAborted();
     // Read ahead. A failure of that read only matters if the caller asks for the next block.
     const nextRead = read();

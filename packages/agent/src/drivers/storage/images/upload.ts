@@ -33,7 +33,7 @@ async function* unframed(input: Readable): AsyncGenerator<Buffer> {
   try {
     for await (const chunk of input satisfies AsyncIterable<Buffer>) {
       idle.refresh();
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const part: Buffer = chunk.subarray(
           at,
           at + (pieceBytesLeft > 0 ? pieceBytesLeft : lengthPrefix.length - prefixBytesRead),

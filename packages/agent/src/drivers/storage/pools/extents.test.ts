@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { Exec } from '../../../base/exec.ts';
 import { differingRanges, type Extent, joinRanges, listExtents, parseExtent } from './extents.ts';
@@ -52,7 +52,7 @@ t.test('differences are those of a comparison block by block', async (t) => {
     const found = extents.find(({ offset, length }) => offset <= at && at < offset + length);
     return found === undefined ? 'hole' : (found.sharedAt ?? Number.NaN) + at - found.offset;
   };
-  fc.assert(
+  await fc.assert(
     fc.property(list, list, fc.nat(70), (one, other, bytes) => {
       const ranges = joinRanges(differingRanges(one, other), bytes);
       const isNamed = (at: number) => ranges.some(({ offset, length }) => offset <= at && at < offset + length);

@@ -1,6 +1,6 @@
 import { open, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { Pace } from '../../../base/pace.ts';
 import { RANGES_PROTOCOL } from '../../../transport/copy-streams.ts';
@@ -57,7 +57,7 @@ t.test('wherever a copy breaks off, the next goes on there', async (t) => {
   await putVolume(copying.source, CHUNKS);
   const expected = await digestOfFile(join(copying.directory, 'source/v5-0/volume.img'));
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.nat(DATA_BYTES), { minLength: 1, maxLength: 3 }), async (cuts) => {
+    fc.property(fc.array(fc.nat(DATA_BYTES), { minLength: 1, maxLength: 3 }), async (cuts) => {
       await copying.target.discard(VOLUME);
       for (const cut of cuts) {
         const have = (await copies(copying))[0]?.copiedBytes ?? 0;

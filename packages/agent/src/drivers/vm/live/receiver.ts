@@ -109,7 +109,7 @@ async function compare(
 async function keepSynced({ image }: IncomingCopy, session: Session, finalSync: AbortSignal): Promise<void> {
   await using file = await open(await image.driver.open(image.directory), 'r');
   const wakeUp = AbortSignal.any([finalSync, session.signal]);
-  for (let isLast = false; !isLast; ) {
+  for (let isLast = false; !isLast;) {
     await pause(SYNC_MS, wakeUp);
     session.signal.throwIfAborted();
     isLast = finalSync.aborted;

@@ -29,7 +29,7 @@ function pump(from: Duplex, to: Duplex, end: () => void): void {
   };
   // The source reuses its buffer after the event, so copy the bytes.
   from.on('data', (piece: Uint8Array) => {
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       if (length === 0) setImmediate(flush);
       const part = piece.subarray(at, at + BATCH_BYTES - length);
       batch.set(part, length);

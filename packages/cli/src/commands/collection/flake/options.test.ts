@@ -3,7 +3,7 @@ import { deepEqual } from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Declaration, declarationSchema } from '@n3x/core/api/collection-routes';
 import { normalized } from '@n3x/core/api/normalize';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { VM_FLAGS } from '../../../sdk/requests/vm-flags.ts';
 import { EXAMPLES, KEY, ODD_OBJECTS } from '../../../testing/flake-objects.ts';
@@ -175,7 +175,7 @@ t.test('an export loses no field that the API takes', async (t) => {
     .map((spec) => parse(plain({ kind: 'vm', name: 'db', spec })))
     .filter((one) => one !== undefined);
   await fc.assert(
-    fc.asyncProperty(vms, async (vm) => {
+    fc.property(vms, async (vm) => {
       deepEqual(await declared(await collectionOf(GROUPS, [vm], false)), [plain(vm)]);
     }),
   );

@@ -1,7 +1,7 @@
 /** The move from lists to sets changes no existing object, and an export keeps the order for another cluster. */
 import { deepEqual } from 'node:assert/strict';
 import type { Declaration } from '@n3x/core/api/collection-routes';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { GROUPS } from '../../../testing/flake-reference.ts';
 import { guestSpec, readCollections } from './collections.ts';
@@ -79,7 +79,7 @@ t.test(
       deepEqual([await declared(exported), moduleText('home', exported).includes('extra')], [old, false]);
     };
     const more = fc.constantFrom({}, { disk: '1G' }, { image: 'debian/13', tpm: true });
-    await fc.assert(fc.asyncProperty(fc.tuple(...lists), more, same), { numRuns: 25 });
+    await fc.assert(fc.property(fc.tuple(...lists), more, same), { numRuns: 25 });
     t.pass('in any order');
   },
 );

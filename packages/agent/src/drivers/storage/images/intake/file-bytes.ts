@@ -33,7 +33,7 @@ export async function withContent<T>(path: string, work: (content: Content) => P
 
 /** Yields a range of a file. Each chunk is a new buffer, so the caller may keep it. */
 export async function* chunksOf(file: FileHandle, { offset, length }: ByteRange, signal: AbortSignal) {
-  for (let done = 0; done < length; ) {
+  for (let done = 0; done < length;) {
     signal.throwIfAborted();
     countTransferred(CHUNK_BYTES);
     const bytes = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, length - done));

@@ -46,7 +46,7 @@ export class SparseFile {
   }
 
   async append(chunk: Buffer): Promise<void> {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const copied = chunk.copy(this.#buffer, this.#bufferedBytes, at);
       at += copied;
       this.#bufferedBytes += copied;
@@ -73,7 +73,7 @@ export class SparseFile {
     // The union merges adjacent blocks into one write.
     for (const run of union(data, [])) {
       await this.#options.admit?.(run.length);
-      for (let at = run.offset, end = endOf(run); at < end; ) {
+      for (let at = run.offset, end = endOf(run); at < end;) {
         at += (await this.#file.write(bufferRange(at, end), 0, end - at, at)).bytesWritten;
       }
       this.#unsyncedBytes += run.length;

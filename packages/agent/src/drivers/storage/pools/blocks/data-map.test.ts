@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { copyFile, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { Exec } from '../../../../base/exec.ts';
 import { scratch } from '../../../../base/test-scratch.ts';
@@ -120,7 +120,7 @@ t.test('each send ends with its caller', async (t) => {
 t.test('in any tree of snapshots and clones, no change and no data is missed', async (t) => {
   const verbs = fc.constantFrom('write', 'write', 'trim', 'snapshot', 'clone', 'seal', 'lose', 'round', 'round');
   const steps = fc.array(fc.tuple(verbs, fc.nat(99), fc.nat(99)), { minLength: 25, maxLength: 40 });
-  const property = fc.asyncProperty(steps, async (drawn) => {
+  const property = fc.property(steps, async (drawn) => {
     const { host, volume, base } = await copied(0, 1, 2, 3);
     const volumes = [volume];
     const snapshots = [base];

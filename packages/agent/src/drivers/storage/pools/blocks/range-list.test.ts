@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { ByteRange } from '../pool-driver.ts';
 import { coarsen, EffectList, subtract, unite } from './range-list.ts';
@@ -15,7 +15,7 @@ t.test('a coarse list has every byte, and as few others as its length allows', a
     const gaps = subtract(coarsen(exact, 1), exact).sort((one, other) => other.length - one.length);
     assert.equal(total(coarse) - total(exact), total(gaps.slice(max - 1)));
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
 });
 
 t.test('an effect with too many ranges misses no change, and calls no data a hole', async (t) => {
@@ -29,5 +29,5 @@ t.test('an effect with too many ranges misses no change, and calls no data a hol
     assert.deepEqual(subtract(unite(frees), unite(written, freed)), []);
     assert.deepEqual(subtract(freed, unite(frees)), []);
   });
-  t.doesNotThrow(() => fc.assert(property));
+  await t.resolves(fc.assert(property));
 });

@@ -90,7 +90,7 @@ export function keptSnapshots(all: readonly Dataset[]): Dataset[] {
 /** A snapshot and all that it descends from, newest first. */
 export function lineage(all: readonly Dataset[], path: string): Dataset[] {
   const ancestors: Dataset[] = [];
-  for (let next: string | undefined = path; next !== undefined && ancestors.length < all.length; ) {
+  for (let next: string | undefined = path; next !== undefined && ancestors.length < all.length;) {
     const volume: string | undefined = next.split('@')[0];
     const snapshots = all.filter((one) => one.isSnapshot && one.volume === volume);
     const at = snapshots.findIndex((one) => one.path === next);

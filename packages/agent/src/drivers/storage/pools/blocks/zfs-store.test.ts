@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mkdtemp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import type { Exec } from '../../../../base/exec.ts';
 import { scratch } from '../../../../base/test-scratch.ts';
@@ -91,7 +91,7 @@ t.test('any order of steps and crashes keeps all data, names all changes, and le
     minLength: 20,
     maxLength: 50,
   });
-  const property = fc.asyncProperty(steps, async (drawn) => {
+  const property = fc.property(steps, async (drawn) => {
     const world = new World();
     for (const step of drawn) {
       await world.step(...step);

@@ -29,7 +29,7 @@ export class SendStream extends Writable {
   #state: 'new' | 'begun' | 'ended' | 'unknown' = 'new';
 
   override _write(chunk: Buffer, _encoding: string, done: () => void): void {
-    for (let at = 0; at < chunk.length && this.#state !== 'unknown'; ) {
+    for (let at = 0; at < chunk.length && this.#state !== 'unknown';) {
       const skipped = Math.min(this.#payloadBytesLeft, chunk.length - at);
       const copied = chunk.copy(this.#record, this.#recordBytesRead, at + skipped);
       this.#payloadBytesLeft -= skipped;
