@@ -31,7 +31,7 @@ t.test('the processor time includes that of children', async (t) => {
 });
 
 t.test('a property gets the seed of the run, and prints it when it fails', async (t) => {
-  const text = `${TAP}import fc from 'fast-check';
+  const text = `${TAP}import * as fc from 'fast-check';
     t.test('wrong', async () => fc.assert(fc.property(fc.nat(), () => false), { numRuns: 5 }));`;
   t.match(await run(t, text, { env: { ...process.env, N3X_SEED: '4711' } }), { failed: 1, text: /seed: 4711/ });
 });

@@ -12,7 +12,7 @@ const FILES = {
   'exits.ts': `${TAP}await t.test('before', async (t) => { t.pass(); });\nprocess.exit(0);`,
   'tears.ts': `${TAP}t.teardown(() => {});`,
   'last.ts': `${TAP}await t.test('one', async (t) => { t.pass(); });`,
-  'seed.ts': `${TAP}import fc from 'fast-check';\nt.equal(fc.readConfigureGlobal().seed, 4711);`,
+  'seed.ts': `${TAP}import * as fc from 'fast-check';\nt.equal(fc.readConfigureGlobal().seed, 4711);`,
   'empty.ts': '',
 };
 

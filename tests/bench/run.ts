@@ -19,6 +19,7 @@ import { benchCommits } from './commits.ts';
 import { benchCopying } from './copying.ts';
 import { benchCosts } from './costs.ts';
 import { benchCreate } from './create.ts';
+import { benchDeploy } from './deploy.ts';
 import { benchFailover } from './failover.ts';
 import { benchFaults } from './faults.ts';
 import type { Figure } from './figure.ts';
@@ -82,6 +83,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   commits: benchCommits,
   copying: benchCopying,
   costs: benchCosts,
+  deploy: benchDeploy,
   failover: benchFailover,
   faults: benchFaults,
   files: benchSingleFiles,

@@ -143,6 +143,11 @@ export const SECTIONS = {
     needsGib: 12,
   },
   apply: { title: 'Applying a file', about: 'The largest collection of stopped VMs. Medians of five.' },
+  deploy: {
+    title: 'Deploying a host',
+    about:
+      'A host with 20 running guests switches to the system that it has. It is a container with the double of NixOS. Medians of seven.',
+  },
   flake: {
     title: 'Comparing a flake',
     about:

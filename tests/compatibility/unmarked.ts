@@ -33,9 +33,14 @@ function* ofOldPlace(
   const unmarked = { ...now, ...(now.values && { values: now.values.filter((value) => !listed.includes(value)) }) };
   if (then.type === now.type) yield* beyond(then, unmarked).map((what) => `no longer takes ${what}`);
   if (later.some(isTest)) return;
-  if (then.type !== now.type || !isDeepStrictEqual(then.checks, now.checks))
+  if (then.type !== now.type || !isDeepStrictEqual(checksOf(then), checksOf(now)))
     yield 'has another type or pattern without `since`';
   yield* beyond(unmarked, then).map((what) => `takes ${what} without \`since\``);
+}
+
+/** zod checks IPv6 with the parser of URLs. Its pattern only describes that check, and changes between versions. */
+function checksOf({ checks }: Accepted): string[] | undefined {
+  return checks?.map((check) => check.replace(/(\bipv6 .*?)\/\^.*\$\//, '$1'));
 }
 
 function* ofNewPlace({ role, accepted }: Place, isMarked: boolean): Generator<string> {

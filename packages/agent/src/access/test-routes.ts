@@ -28,7 +28,6 @@ const BODIES = [
   { secretHash },
   { name: 'ci', secretHash, grant },
   grant,
-  { activation: { id: 'one', digest: '0', cause: 'switch' }, objects: [], guests: [] },
 ];
 
 /** The ids of a volume and of a snapshot of `shop.web`. */

@@ -19,6 +19,7 @@ import { ClusterState } from '@n3x/core/machine/state/state';
 import type { HostRole } from '@n3x/core/model/host/host';
 import type { ObjectChange } from '@n3x/core/model/object';
 import type { Stamp } from '@n3x/core/model/user/actor';
+import { POLICY_LANGUAGE } from '@n3x/core/model/user/user';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
 import type { DriverVm } from '@n3x/core/ports/driver';
@@ -54,6 +55,7 @@ const facts = {
   qemu: { oldest: '6.0', newest: '9.2', firmwares: ['uefi' as const], tpm: false },
   kernel: '6.1',
   n3xVersion: '0.1.0',
+  policyLanguage: POLICY_LANGUAGE,
   commandFormats: [...COMMAND_FORMATS] as [number, number],
 };
 const settings = { role: 'server' as const, labels: {}, capacity: {}, reserve: { vcpu: 1, memoryMib: 512 } };

@@ -21,6 +21,7 @@ const WITHOUT_N3XD: Readonly<Record<string, number>> = {
   logout: 2,
   // There is no such file.
   'cluster verify-backup': 2,
+  'host deploy': 2,
   'vm import': 2,
 };
 

@@ -191,8 +191,8 @@ export class ApiDouble {
       write: (chunk, _encoding, done) => queueMicrotask(() => stream.write(chunk, done)),
       final: (done) => queueMicrotask(() => stream.end(done)),
     });
-    // @ts-expect-error: @types/node knows such a pair only of web streams.
-    const tunnel = Duplex.from({ readable: stream, writable: answer });
+    // Node takes a pair of its own streams, which its types lack.
+    const tunnel = Duplex.from({ readable: stream, writable: answer } as never);
     tunnel.on('error', () => stream.destroy());
     try {
       this.onTunnel?.(tunnel, port);

@@ -1,6 +1,8 @@
 /** Example objects and a small harness around `apply`, for tests and benchmarks. */
+
 import { assert } from '../base/assert.ts';
 import { type HostFacts, type HostSettings, NETWORKS, NIXOS } from '../model/host/host.ts';
+import { POLICY_LANGUAGE } from '../model/user/user.ts';
 import { type VmSpec, type VmSpecInput, vmSpecSchema } from '../model/vm/vm.ts';
 import { applyProposal } from './apply.ts';
 import { BOOTSTRAP_POSITION, bootstrapRecords } from './bootstrap.ts';
@@ -24,6 +26,7 @@ export function sampleFacts(changes: Partial<HostFacts> = {}): HostFacts {
     features: ['kvm', NIXOS, NETWORKS],
     kernel: '6.12.0',
     n3xVersion: '0.1.0',
+    policyLanguage: POLICY_LANGUAGE,
     commandFormats: [...COMMAND_FORMATS],
     fence: { works: true, message: 'armed' },
     ...changes,

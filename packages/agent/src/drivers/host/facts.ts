@@ -4,6 +4,7 @@ import { availableParallelism, release, totalmem } from 'node:os';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { type HostFacts, NETWORKS, NIXOS } from '@n3x/core/model/host/host';
 import type { NixSystem } from '@n3x/core/model/names';
+import { POLICY_LANGUAGE } from '@n3x/core/model/user/user';
 import type { PoolFacts } from '@n3x/core/model/volume/pool';
 import { hasCapabilities } from '../../base/capabilities.ts';
 import { type Exec, exec } from '../../base/exec.ts';
@@ -87,6 +88,7 @@ export async function collectFacts(input: FactInput): Promise<HostFacts> {
     ...(inMemory.length > 0 && { inMemory }),
     kernel: release(),
     n3xVersion: input.n3xVersion,
+    policyLanguage: POLICY_LANGUAGE,
     commandFormats: [...input.commandFormats],
     ...(input.pools === undefined ? {} : { pools: [...input.pools] }),
   };

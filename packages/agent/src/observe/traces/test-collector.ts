@@ -14,7 +14,7 @@ interface SentSpan extends SpanContext {
   startTimeUnixNano: string;
   endTimeUnixNano: string;
   attributes: KeyValues;
-  links: SpanContext[];
+  links?: SpanContext[];
   status: { code: number; message?: string };
 }
 
@@ -52,7 +52,7 @@ function spansIn(body: string) {
         const all = [...resource.attributes, ...span.attributes];
         return {
           ...span,
-          links: span.links.map(({ traceId, spanId }) => ({ traceId, spanId })),
+          links: (span.links ?? []).map(({ traceId, spanId }) => ({ traceId, spanId })),
           attributes: Object.fromEntries(
             all.map(({ key, value }) => [key, value.stringValue ?? String(value.intValue)]),
           ),

@@ -20,7 +20,7 @@ export const DAY_MS = 86_400_000;
 /** Time in ms after its last use at which a login expires. */
 export const LOGIN_LIFE_MS = 90 * DAY_MS;
 /** The version of the Cedar language in this build: 100 times the major version, plus the minor one. */
-export const POLICY_LANGUAGE = 405;
+export const POLICY_LANGUAGE = 407;
 
 /** The name of a user. Two names are reserved, because the audit log uses them for callers that are not users. */
 export const userNameSchema = nameSchema.refine(

@@ -187,8 +187,8 @@ function firstLine(stream: Socket): Promise<string> {
 async function throughKernel(cid: number, port: number, device: string): Promise<Duplex> {
   if (!(await exists(device))) throw new Error('this host has no vhost-vsock device');
   const child = execPiped(['socat', '-d', '-d', 'STDIO', `VSOCK-CONNECT:${cid}:${port}`]);
-  // @ts-expect-error: @types/node knows such a pair only of web streams.
-  const stream = Duplex.from({ readable: child.stdout, writable: child.stdin });
+  // Node takes a pair of its own streams, which its types lack.
+  const stream = Duplex.from({ readable: child.stdout, writable: child.stdin } as never);
   // An error simply ends the stream.
   stream.on('error', () => stream.destroy());
   stream.once('close', () => child.kill());
