@@ -139,6 +139,20 @@ function isBooting({ state, isPatient }: StepInput, { power, status, assignment 
   return isPatient && power === 'running' && isUnderWay && state.host(assignment?.hostId)?.reachable === true;
 }
 
+/**
+ * Makes volumes of a guest's images once it gets a `maxLoss`, which needs replicas of them. That restarts the guest. A share
+ * is taken only by its name, because the host then loses sight of its files.
+ */
+function volumesStep(input: StepInput, vm: Vm, { spec, atNextStart }: DeclaredVm): DeployStep | undefined {
+  if (spec.maxLossSeconds === undefined || vm.spec.maxLossSeconds !== undefined || atNextStart) return undefined;
+  if (vm.volumeTransfer !== undefined || (input.isPatient && awaitsTakeOver(vm))) return WAIT;
+  const places = bindingPlaces({ ...vm, spec });
+  if (places.length === 0 || places.some(({ type }) => type !== 'image') || input.answers.has('adoptVolumes'))
+    return undefined;
+  const paths = places.map(({ path }) => path);
+  return isBooting(input, vm) ? WAIT : once(input, 'adoptVolumes', { type: 'adoptVolumes', name: vm.name, paths });
+}
+
 /** With microvm.nix, a reboot of the host starts each guest's newest build, whatever its `restartIfChanged` says. */
 function afterApplyStep(input: StepInput, vm: Vm): DeployStep {
   const isDue =
@@ -175,7 +189,8 @@ function hostGuestStep(input: StepInput, entry: DeployedObject, guest: HostGuest
   if (typeof notAdopted === 'string' && awaitsTakeOver(vm)) return { type: 'done', problem: notAdopted };
   if (deploy.isRepeat && entry.change === undefined && hasLeftBuild(state, entry)) return DONE;
   const starts = entry.change !== undefined && guest.autostart;
-  return updateStep(input, vm, starts ? { ...declared, power: declared.power ?? 'running' } : declared);
+  const wanted = starts ? { ...declared, power: declared.power ?? 'running' } : declared;
+  return volumesStep(input, vm, declared) ?? updateStep(input, vm, wanted);
 }
 
 /** The next step for an object that the host declares. */

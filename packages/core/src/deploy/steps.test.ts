@@ -1,0 +1,37 @@
+/** What the simulator's workload `deploys` does not declare. */
+import t from 'tap';
+import { DataCluster } from '../machine/snapshot/test-cluster.ts';
+import type { DataPlace } from '../model/volume/data-place.ts';
+import { declaredStep, type RequestName, type StepInput } from './steps.ts';
+
+const prebuilt = { vcpu: 1, memoryMib: 512 };
+const source = { kind: 'flake', ref: '/nix/store/db', attribute: 'n1.microvm.vms.db', prebuilt } as const;
+const IMAGE: DataPlace = { type: 'image', path: 'var.img', mountPoint: '/var', isOccupied: true };
+const SHARE: DataPlace = { type: 'share', path: 'persist', mountPoint: '/persist', isOccupied: true };
+
+/** The request with which a deploy gives `maxLoss` to a running guest with these plain places. */
+function requestFor(places: DataPlace[], more: object = {}, answered: RequestName[] = []) {
+  const lab = new DataCluster({ source, failover: 'stay' });
+  const { name, uid, assignment, generation, spec } = lab.db;
+  const seen = { phase: 'running', currentRunner: source.ref, observedGeneration: generation } as const;
+  const status = { ...lab.db.status, ...seen, evaluated: { ...prebuilt, places } };
+  lab.run({ type: 'vmReport', hostId: 1, reports: [{ name, uid, epoch: assignment?.epoch ?? 0, status }] });
+  const input = {
+    state: lab.state,
+    host: lab.state.host(1),
+    deploy: { objects: [] },
+    handOver: { guests: [{ name, runner: source.ref, evaluated: prebuilt, autostart: true }] },
+    answers: new Map(answered.map((one) => [one, 'refused'])),
+    isPatient: true,
+  } as never as StepInput;
+  const step = declaredStep(input, { kind: 'vm', name, spec: { ...spec, maxLossSeconds: 300 }, ...more });
+  return step.type === 'request' ? step.request : step;
+}
+
+t.test('a new maxLoss makes volumes of images, unless that takes a share or an unwanted restart', async (t) => {
+  t.same(requestFor([IMAGE]), { type: 'adoptVolumes', name: 'db', paths: ['var.img'] });
+  t.equal(requestFor([IMAGE], {}, ['adoptVolumes']).type, 'apply', 'only once');
+  t.equal(requestFor([IMAGE, SHARE]).type, 'apply');
+  t.equal(requestFor([IMAGE], { atNextStart: true }).type, 'apply');
+  t.equal(requestFor([]).type, 'apply');
+});
