@@ -20,7 +20,7 @@ import { type Admitter, issueTicket, redeemTicket, withTicketEnded } from '../me
 import type { OpenSecret } from '../merge/secret-digests.ts';
 import type { JoinAccepted, JoinRequest, JoinResponse } from '../transport/join-messages.ts';
 import { hashTokenSecret } from '../transport/join-server.ts';
-import type { MergeAnswer, MergeRequest } from '../transport/merge-messages.ts';
+import type { MergeAnswer, MergeHead } from '../transport/merge-messages.ts';
 import { provenFormerKeys } from '../transport/succession.ts';
 import type { LoopShell } from './loop-shell.ts';
 
@@ -127,7 +127,7 @@ export function mergingError(): N3xError {
 export async function acceptMerge(
   shell: JoiningShell & Pick<LoopShell, 'readBarrier'>,
   openSecret: OpenSecret,
-  request: MergeRequest,
+  request: MergeHead,
   peerId: string,
 ): Promise<MergeAnswer> {
   const limits = { timeoutMs: JOIN_DECISION_MS, signal: new AbortController().signal };

@@ -8,7 +8,7 @@ import { sampleRecipient, sampleSecret } from '@n3x/core/machine/test-arbitrary-
 import * as fc from 'fast-check';
 import t from 'tap';
 import { hashTokenSecret } from '../transport/join-server.ts';
-import { type MergeRequest, TICKET_ENDED_DETAIL } from '../transport/merge-messages.ts';
+import { MERGE, type MergeRequest, TICKET_ENDED_DETAIL } from '../transport/merge-messages.ts';
 import { type Admitter, issueTicket, redeemTicket } from './admission.ts';
 import { digestsOf } from './secret-digests.ts';
 
@@ -22,9 +22,9 @@ class Scene implements Admitter {
   fates: ('applied' | 'lost' | 'unanswered' | 'late')[] = [];
   opened = 0;
 
-  constructor() {
+  constructor(token: { role?: 'agent'; expiresAtMs?: number } = {}) {
     const secretHash = hashTokenSecret(TOKEN.secret);
-    this.target.apply({ type: 'tokenCreate', id: TOKEN.tokenId, secretHash, expiresAtMs: Date.now() + 1e9 });
+    this.target.apply({ type: 'tokenCreate', id: TOKEN.tokenId, secretHash, expiresAtMs: Date.now() + 1e9, ...token });
     this.lone.create('web');
   }
 
@@ -68,6 +68,31 @@ t.test('secrets are compared by value, only for a valid token, and a refusal wri
   const request = await scene.request();
   const ticket = (await issueTicket(scene, request, 'peer')).index;
   t.equal(await redeemTicket(scene, { ...request, ticket }, 'peer'), 2);
+});
+
+t.test('belongings are validated only for a valid token', async (t) => {
+  const refusalOf = async (scene: Scene, changes: object = {}) => {
+    const head = MERGE.request.parse({ ...(await scene.request()), belongings: { objects: [{}] }, ...changes });
+    return await issueTicket(scene, head, 'peer').catch((error: unknown) => error);
+  };
+  t.match(await refusalOf(new Scene(), { secret: '3'.repeat(32) }), { code: 'N3X_TOKEN_INVALID' });
+  t.match(await refusalOf(new Scene({ expiresAtMs: Date.now() - 1 })), { code: 'N3X_TOKEN_EXPIRED' });
+  t.match(await refusalOf(new Scene()), { code: 'N3X_INVALID', message: /invalid: belongings/ });
+});
+
+t.test('with the ticket of an agent, no secret is compared, and no object enters the log', async (t) => {
+  const scene = new Scene({ role: 'agent' });
+  for (const one of [scene.target, scene.lone]) {
+    one.apply({ type: 'hostSealKeys', hostId: 1, sealKeys: [sampleRecipient(1)] });
+    one.apply(sampleSecret(one.state, 'pw'));
+  }
+  const request = await scene.request();
+  const empty = { ...request, belongings: { ...request.belongings, objects: [] } };
+  const ticket = (await issueTicket(scene, empty, 'peer')).index;
+  const { index } = scene.target.state;
+  const refusal = { message: /as an agent/, details: { [TICKET_ENDED_DETAIL]: true } };
+  await t.rejects(redeemTicket(scene, { ...request, ticket }, 'peer'), refusal);
+  t.same([scene.opened, scene.target.state.index], [0, index + 1], 'one entry has ended the ticket');
 });
 
 const step = fc.oneof(

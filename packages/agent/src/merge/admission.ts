@@ -1,14 +1,14 @@
 /** A member's side of a merge: it issues the ticket, and decides through the log whether the host joins with it. */
 import { ERROR_CODES, type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import type { Command } from '@n3x/core/machine/command';
-import type { MergeCommand } from '@n3x/core/machine/merge/commands';
+import { tokenRefusal } from '@n3x/core/machine/host/host';
 import { admissionRefusal, mergeRefusal } from '@n3x/core/machine/merge/merge';
 import { indexesIn } from '@n3x/core/machine/merge/renumbering';
 import { mergedHostId, openTicket, TICKET_ENDED } from '@n3x/core/machine/merge/ticket';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Ticket } from '@n3x/core/model/cluster/merge';
-import { hashTokenSecret } from '../transport/join-server.ts';
-import { type MergeRequest, TICKET_ENDED_DETAIL } from '../transport/merge-messages.ts';
+import { hashTokenSecret, invalidRequest } from '../transport/join-server.ts';
+import { type MergeHead, mergeRequestSchema, TICKET_ENDED_DETAIL } from '../transport/merge-messages.ts';
 import { type OpenSecret, sameSecrets } from './secret-digests.ts';
 
 /** Number of log indexes that are reserved at a time. */
@@ -23,12 +23,8 @@ export interface Admitter {
   readonly openSecret: OpenSecret;
 }
 
-type Applicant = Omit<MergeCommand<'hostMerge'>, 'ticket' | 'sameSecrets'>;
-
-function applicantOf(request: MergeRequest, peerId: string): Applicant {
-  const { tokenId, uid, name, addresses, settings, facts, belongings } = request;
-  const secretHash = hashTokenSecret(request.secret);
-  return { type: 'hostMerge', tokenId, secretHash, peerId, uid, name, addresses, settings, facts, belongings };
+function credentialsIn({ tokenId, secret, name }: MergeHead, peerId: string) {
+  return { tokenId, secretHash: hashTokenSecret(secret), peerId, name };
 }
 
 function errorOf({ code, message, details }: ErrorBody): N3xError {
@@ -40,18 +36,28 @@ export function withTicketEnded({ code, message, details }: ErrorBody): N3xError
   return errorOf({ code, message, details: { ...details, [TICKET_ENDED_DETAIL]: true } });
 }
 
-/** Issues a ticket, if the host could join now. A refusal leaves nothing in the log. */
-export async function issueTicket(member: Admitter, request: MergeRequest, peerId: string): Promise<Ticket> {
-  const applicant = applicantOf(request, peerId);
-  // Check the token before any secret is opened for this peer.
-  const stranger = admissionRefusal(member.state(), Date.now(), applicant);
+/** The command for a request. It reads belongings only for a valid token, and opens secrets only for a future server. */
+async function commandFor(member: Admitter, head: MergeHead, peerId: string) {
+  const credentials = credentialsIn(head, peerId);
+  const stranger = tokenRefusal({ state: member.state(), atMs: Date.now() }, credentials);
   if (stranger?.ok === false) throw errorOf(stranger.error);
-  const same = await sameSecrets(member.state(), request, member.openSecret);
-  const refusal = mergeRefusal(member.state(), Date.now(), { ...applicant, sameSecrets: same });
+  const { data: request, error } = mergeRequestSchema.safeParse(head);
+  if (request === undefined) throw errorOf(invalidRequest(error));
+  const { uid, addresses, settings, facts, belongings } = request;
+  const applicant = { type: 'hostMerge', ...credentials, uid, addresses, settings, facts, belongings } as const;
+  const refusal = admissionRefusal(member.state(), Date.now(), applicant);
+  if (refusal?.ok === false) throw errorOf(refusal.error);
+  return { ...applicant, sameSecrets: await sameSecrets(member.state(), request, member.openSecret) };
+}
+
+/** Issues a ticket, if the host could join now. A refusal leaves nothing in the log. */
+export async function issueTicket(member: Admitter, head: MergeHead, peerId: string): Promise<Ticket> {
+  const applicant = await commandFor(member, head, peerId);
+  const refusal = mergeRefusal(member.state(), Date.now(), applicant);
   if (refusal !== undefined) throw errorOf(refusal.error);
   const reserve = { type: 'mergeReserve', tokenId: applicant.tokenId, secretHash: applicant.secretHash } as const;
   const ticket = await member.propose(reserve);
-  for (let left = indexesIn(request.belongings).length; left > 0; left -= RESERVED_AT_ONCE) {
+  for (let left = indexesIn(applicant.belongings).length; left > 0; left -= RESERVED_AT_ONCE) {
     const length = Math.min(left, RESERVED_AT_ONCE);
     await Promise.all(Array.from({ length }, () => member.propose({ ...reserve, ticket })));
   }
@@ -66,15 +72,16 @@ export async function issueTicket(member: Admitter, request: MergeRequest, peerI
  */
 export async function redeemTicket(
   member: Admitter,
-  request: MergeRequest & { readonly ticket: number },
+  head: MergeHead & { readonly ticket: number },
   peerId: string,
 ): Promise<number> {
-  const command = { ...applicantOf(request, peerId), ticket: request.ticket };
+  const { ticket } = head;
+  const command = { ...credentialsIn(head, peerId), ticket };
   const isOpen = () => openTicket(member.state(), command) !== undefined;
   let refusal: ErrorBody = TICKET_ENDED.error;
   if (isOpen()) {
     try {
-      await member.propose({ ...command, sameSecrets: await sameSecrets(member.state(), request, member.openSecret) });
+      await member.propose({ ...(await commandFor(member, head, peerId)), ticket });
     } catch (error) {
       if (!(error instanceof N3xError) || error.details?.['outcome'] !== undefined) throw error;
       refusal = error.toBody();

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import type { Connection, Stream } from '@libp2p/interface';
 import { ERROR_CODES, type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import { WireError } from '@n3x/core/wire/wire-error';
+import type { ZodError } from 'zod';
 import { RateLimit } from '../base/rate-limit.ts';
 import { asError, errorText } from './error-text.ts';
 import { type Answered, JOIN_VERSION, type JoinProtocol, joinVersionSchema } from './join-messages.ts';
@@ -30,6 +31,12 @@ export interface JoinServerOptions<Request, Answer> {
 /** SHA-256 of a token's secret (the bytes, not the hex digits), in hex. The cluster stores only this. */
 export function hashTokenSecret(secret: string): string {
   return createHash('sha256').update(Buffer.from(secret, 'hex')).digest('hex');
+}
+
+/** The refusal of a request that does not match its schema. */
+export function invalidRequest({ issues: [issue] }: ZodError): ErrorBody {
+  const message = `the join request is invalid: ${issue?.path.join('.') ?? ''} ${issue?.message ?? ''}`;
+  return { code: ERROR_CODES.invalid, message };
 }
 
 /** Answers joining hosts, from {@link start} to {@link stop}. */
@@ -97,11 +104,7 @@ export class JoinServer<Request, Answer extends { readonly ok: true }> {
       return refusal(ERROR_CODES.version, `the host uses join version ${theirs}, but this member uses ${JOIN_VERSION}`);
     }
     const parsed = this.#options.protocol.request.safeParse(request);
-    if (!parsed.success) {
-      const issue = parsed.error.issues[0];
-      const where = issue?.path.join('.') ?? '';
-      return refusal(ERROR_CODES.invalid, `the join request is invalid: ${where} ${issue?.message ?? ''}`);
-    }
+    if (!parsed.success) return { ok: false, error: invalidRequest(parsed.error) };
     return await this.#decide(parsed.data, connection.remotePeer.toString());
   }
 

@@ -18,6 +18,12 @@ export const mergeRequestSchema = joinRequestSchema.omit({ formerClusterId: true
 });
 export type MergeRequest = z.infer<typeof mergeRequestSchema>;
 
+/** What a member validates before it has checked the token. The rest may be large, and take seconds if it is malformed. */
+const headSchema = mergeRequestSchema
+  .pick({ version: true, tokenId: true, secret: true, clusterPrefix: true, name: true, ticket: true })
+  .loose();
+export type MergeHead = z.infer<typeof headSchema>;
+
 const answerSchema = z.union([
   joinAcceptedSchema,
   joinAcceptedSchema.pick({ ok: true, clusterId: true }).extend({ ticket: ticketSchema }),
@@ -28,9 +34,9 @@ export type MergeAnswer = z.infer<typeof answerSchema>;
 /** The detail of a refusal which says that the ticket has ended unused. After any other, the merge may have happened. */
 export const TICKET_ENDED_DETAIL = 'ticketEnded';
 
-export const MERGE: JoinProtocol<MergeRequest, MergeAnswer> = {
+export const MERGE: JoinProtocol<MergeHead, MergeAnswer> = {
   name: '/n3x/merge/1',
   maxBytes: BELONGINGS_BYTES_MAX + 512 * 1024,
-  request: mergeRequestSchema,
+  request: headSchema,
   answer: answerSchema,
 };

@@ -7,7 +7,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
-import type { Cluster, Token } from '../../model/cluster/cluster.ts';
+import type { Cluster } from '../../model/cluster/cluster.ts';
 import { type Host, type HostFacts, hostLabels, SET_ASIDE_MAX } from '../../model/host/host.ts';
 import { TROUBLE_TEXT } from '../../model/host/host-trouble-text.ts';
 import { holderLimitMs, leaderLimitMs, leaseTimingOf } from '../../model/host/lease-timing.ts';
@@ -38,11 +38,11 @@ type Applicant = Pick<HostCommand<'hostJoin'>, 'tokenId' | 'secretHash' | 'peerI
 const MAKE_ANOTHER = 'make another with `n3xctl token create`';
 
 /** Why the token does not admit this peer; undefined when it does. */
-function tokenRefusal(
+export function tokenRefusal(
   tx: Pick<Transaction, 'state' | 'atMs'>,
-  token: Token | undefined,
-  command: Applicant,
+  command: Pick<Applicant, 'tokenId' | 'secretHash' | 'peerId' | 'name'>,
 ): Verdict | undefined {
+  const token = tx.state.table('token').get(command.tokenId);
   if (token === undefined || !equalHashes(command.secretHash, token.secretHash)) {
     return no(ERROR_CODES.tokenInvalid, `the join token is from another cluster, or was revoked: ${MAKE_ANOTHER}`);
   }
@@ -108,8 +108,7 @@ export function joinRefusal(
   if (refused !== undefined) return refused;
   // A host that is already joining or a learner may repeat its join without a valid token.
   if (member !== undefined && member.membership !== 'lost') return undefined;
-  const token = state.table('token').get(command.tokenId);
-  const refusal = tokenRefusal({ state, atMs }, token, command);
+  const refusal = tokenRefusal({ state, atMs }, command);
   if (refusal !== undefined) return refusal;
   const hostWithName = state.hostByName(command.name);
   if (member !== undefined && hostWithName !== member) {
