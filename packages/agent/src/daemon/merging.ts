@@ -101,7 +101,7 @@ export class Merging {
     const { request, clusterId, membership } = this.#pending;
     const start = `host ${request.name} is joining cluster ${clusterId}, and keeps trying`;
     if (membership !== undefined) return `${start}. It cannot renumber its files: ${this.#problem}`;
-    return `${start}. It has no answer yet: ${this.#problem}. To go back to its own cluster, run "n3xctl cluster leave"`;
+    return `${start}. It cannot finish yet: ${this.#problem}. To go back to its own cluster, run "n3xctl cluster leave"`;
   }
 
   /** Begins a merge, or goes on with the pending one. `member` is null while one is pending. */

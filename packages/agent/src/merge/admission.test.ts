@@ -95,6 +95,22 @@ t.test('with the ticket of an agent, no secret is compared, and no object enters
   t.same([scene.opened, scene.target.state.index], [0, index + 1], 'one entry has ended the ticket');
 });
 
+t.test('a host that is removed before it has had its answer neither finishes nor goes back by itself', async (t) => {
+  const scene = new Scene();
+  const request = await scene.request();
+  const ticket = (await issueTicket(scene, request, 'peer')).index;
+  const hostId = await redeemTicket(scene, { ...request, ticket }, 'peer');
+  for (const command of [
+    { type: 'hostRemove', name: 'solo', force: true },
+    { type: 'hostRemoved', hostId },
+  ] as const) {
+    t.ok(scene.target.apply(command).ok);
+    const answer = await redeemTicket(scene, { ...request, ticket }, 'peer').catch((error: unknown) => error);
+    t.match(answer, { code: 'N3X_CONFLICT', message: /removed the host/ });
+    t.notOk(answer instanceof N3xError && answer.details?.[TICKET_ENDED_DETAIL]);
+  }
+});
+
 const step = fc.oneof(
   fc.constantFrom('collide' as const, 'clear' as const, 'revoke' as const, 'deliver' as const),
   fc.array(fc.constantFrom('applied' as const, 'lost' as const, 'unanswered' as const, 'late' as const), {

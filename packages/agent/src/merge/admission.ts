@@ -4,7 +4,7 @@ import type { Command } from '@n3x/core/machine/command';
 import { tokenRefusal } from '@n3x/core/machine/host/host';
 import { admissionRefusal, mergeRefusal } from '@n3x/core/machine/merge/merge';
 import { indexesIn } from '@n3x/core/machine/merge/renumbering';
-import { mergedHostId, openTicket, TICKET_ENDED } from '@n3x/core/machine/merge/ticket';
+import { mergedHostId, openTicket, removedRefusal, TICKET_ENDED } from '@n3x/core/machine/merge/ticket';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Ticket } from '@n3x/core/model/cluster/merge';
 import { hashTokenSecret, invalidRequest } from '../transport/join-server.ts';
@@ -89,6 +89,8 @@ export async function redeemTicket(
         await member.propose({ type: 'mergeReserve', tokenId: command.tokenId, secretHash: command.secretHash });
     }
   }
+  const removed = removedRefusal(member.state(), command);
+  if (removed !== undefined) throw errorOf(removed);
   const hostId = mergedHostId(member.state(), command);
   if (hostId !== undefined) return hostId;
   throw isOpen()

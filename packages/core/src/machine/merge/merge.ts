@@ -108,7 +108,8 @@ function quotaProblem(state: ClusterState, before: ReadonlyMap<string, typeof NO
   return undefined;
 }
 
-function mergeRecord(tx: Transaction, { name, belongings: { cluster, lastIndex, objects } }: HostMerge): Merge {
+function mergeRecord(tx: Transaction, { name, ticket, belongings }: HostMerge): Merge {
+  const { cluster, lastIndex, objects } = belongings;
   const earlier = (cluster.recoveries ?? []).map((one) => ({ id: one.fromClusterId, lastIndex: one.lastIndex }));
   const schedules = objects.flatMap((one) => {
     if (one.kind !== 'backupschedule' || one.createdIndex === undefined) return [];
@@ -122,6 +123,7 @@ function mergeRecord(tx: Transaction, { name, belongings: { cluster, lastIndex, 
     host: name,
     atMs: tx.atMs,
     index: tx.index,
+    ticket,
     clusters: [...earlier, { id: cluster.id, lastIndex }].slice(-MERGES_MAX),
     schedules: schedules.slice(0, MERGES_MAX),
     projects: projects.slice(0, MERGES_MAX),

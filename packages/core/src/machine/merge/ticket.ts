@@ -2,6 +2,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Token } from '../../model/cluster/cluster.ts';
 import { RESERVED_MAX, RUNS_MAX, type Ticket } from '../../model/cluster/merge.ts';
+import { mayRunAlone } from '../../model/host/host.ts';
 import { equalHashes } from '../host/token.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -31,6 +32,19 @@ export function openTicket(state: ClusterState, command: Credentials & { ticket:
 export function mergedHostId(state: ClusterState, { peerId, ticket }: { peerId: string; ticket: number }) {
   const host = state.hostByPeer(peerId);
   return host?.mergeTicket === ticket ? host.id : undefined;
+}
+
+/**
+ * The refusal of a host that has merged with this ticket, and was removed before it arrived. Its VMs may have failed
+ * over, so it must not return to its own cluster unasked.
+ */
+export function removedRefusal(state: ClusterState, { peerId, ticket }: { peerId: string; ticket: number }) {
+  if (state.cluster?.merges?.some((one) => one.ticket === ticket) !== true) return undefined;
+  const host = state.hostByPeer(peerId);
+  if (host?.mergeTicket === ticket && mayRunAlone(host)) return undefined;
+  const message =
+    'that cluster has taken its VMs, and then removed the host. They may run there: delete them there first';
+  return { code: ERROR_CODES.conflict, message };
 }
 
 /** Applies `mergeReserve`. An expired token still gets a new ticket, because that is how an earlier one is ended. */

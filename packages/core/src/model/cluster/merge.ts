@@ -35,6 +35,8 @@ export const mergeSchema = z.strictObject({
   atMs: z.number(),
   /** Index of the merge in this cluster's log. */
   index: logIndex,
+  /** The index of its ticket. */
+  ticket: logIndex,
   /** The ids that the merged cluster has had, each with the last index that it knew of that time. */
   clusters: z.array(z.strictObject({ id: z.string().length(32), lastIndex: z.int().min(0) })).max(MERGES_MAX),
   /** Its backup schedules, with their `createdIndex` there and here. */
