@@ -54,9 +54,8 @@ async function listBackups(call: Call<'listBackups'>): Promise<RouteResult<'list
     // The filters `vm` and `project` are optional: an absent one matches every backup.
     .filter((one) => (vm ?? one.vm) === one.vm && (project ?? projectOf(one.vm)) === projectOf(one.vm))
     .map((one) => {
-      const { isWhole: _w, scheduleIndex: _s, order, ...rest } = one;
-      // The order of a backup from a merged cluster has a fraction.
-      const view = { ...rest, ...(order !== undefined && { order: Math.ceil(order) }) };
+      const { isWhole: _w, scheduleIndex: _s, merge, ...rest } = one;
+      const view = { ...rest, ...(merge && { order: merge.index }) };
       return isOfDeletedVm(state, uids, one) ? { ...view, vmDeleted: true as const } : view;
     });
   return { items, index, stale: consistency === 'stale', problems };

@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { StoredBackup } from '../../model/backup/stored-backup.ts';
 import { LONE_ID, loneCluster, mergeInto } from '../merge/test-merge.ts';
+import { Transaction } from '../state/transaction.ts';
 import { JudgedCluster } from '../test-judged.ts';
 import { withMergedBackups } from './merged.ts';
 import { expired, isOfCurrentProject, isOwn, newestFirst } from './stored.ts';
@@ -14,6 +15,10 @@ for (const cluster of [target, lone]) {
   const settings = { target: 'nas', select: {}, at: ['02:30'], timeZone: 'UTC', keep: { last: 2 } };
   cluster.apply({ type: 'backupScheduleAdd', name: 'nightly', settings });
   cluster.apply({ type: 'projectCreate', name: 'shop', quotas: {} });
+  const schedule = cluster.state.table('backupschedule').get('nightly');
+  const tx = new Transaction(cluster.state, cluster.state.index, 0);
+  if (schedule !== undefined) tx.put({ ...schedule, agingIndex: cluster === lone ? 57 : 2 });
+  tx.finish();
 }
 lone.create('db');
 for (let count = 0; count < 10; count++) lone.apply({ type: 'vmDelete', name: 'none' });
@@ -46,6 +51,16 @@ t.test(
     t.same(expired(state, listed(...ofDeleted, ...unknown)), []);
   },
 );
+
+t.test('the backups of a deleted VM expire as they would have without the merge', async (t) => {
+  const gone = { vm: 'gone', vmUid: 'uid-gone' };
+  const own = { ...gone, clusterId: state.cluster?.id ?? '', scheduleIndex: scheduleIndexIn(target) };
+  const ofDb = [backup('db1', 61), backup('db2', 62)];
+  const expiredOf = (...stored: StoredBackup[]) => ids(expired(state, listed(...ofDb, ...stored)));
+  t.same(expiredOf(backup('a', 3, own), backup('b', 4, own)), [], "another cluster's backups are no later ones");
+  t.same(expiredOf(backup('a', 57, gone), backup('b', 58, gone)), ['a'], 'those of its own cluster are');
+  t.same(expiredOf(backup('a', 55, gone), backup('b', 56, gone)), [], 'one from before its schedule aged keeps all');
+});
 
 t.test("a project's members see only the backups of the project that came along", async (t) => {
   const all = listed(backup('now', 60, { vm: 'shop.db' }), backup('earlier', 20, { vm: 'shop.db' }));

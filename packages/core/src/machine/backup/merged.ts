@@ -23,6 +23,7 @@ function asOwn({ id, merges = [] }: Cluster, backup: StoredBackup): StoredBackup
     // A fraction keeps their order, between the merge and the entry before it.
     order: merge.index - 1 + (order + 1) / (lastIndex + 2),
     scheduleIndex: successor?.to ?? NO_SCHEDULE,
+    merge: { index: merge.index, isAging: successor?.aging !== undefined && order >= successor.aging },
   };
 }
 

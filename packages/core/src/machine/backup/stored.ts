@@ -120,6 +120,11 @@ export function madeBy(schedule: BackupSchedule, own: readonly StoredBackup[]): 
   return own.filter((backup) => backup.isWhole && isMadeBy(schedule, backup));
 }
 
+/** Whether a log proves that `one` was made after `other`. A backup that a merge has brought may be of any age. */
+function isLater(one: StoredBackup, other: StoredBackup): boolean {
+  return (one.order ?? 0) > (other.order ?? 0) && (one.merge === undefined || one.merge.index === other.merge?.index);
+}
+
 /**
  * Returns the backups that a schedule's retention keeps. `made` and the result are sorted newest first. Retention
  * applies to each VM separately, and always keeps its last backup.
@@ -134,16 +139,17 @@ export function keptBy(
 ): StoredBackup[] {
   const existingUids = new Set([...state.vms()].map(({ uid }) => uid));
   const byVm = [...Map.groupBy(made, ({ vmUid }) => vmUid).values()];
-  // The backups after `order` of the VM that has the largest number of them.
-  const laterThan = (order: number): StoredBackup[] =>
-    byVm.map((ofVm) => ofVm.filter((one) => (one.order ?? 0) > order)).sort((a, b) => b.length - a.length)[0] ?? [];
+  // The backups after `last` of the VM that has the largest number of them.
+  const laterThan = (last: StoredBackup): StoredBackup[] =>
+    byVm.map((ofVm) => ofVm.filter((one) => isLater(one, last))).sort((a, b) => b.length - a.length)[0] ?? [];
   const kept = new Set<StoredBackup>();
   for (const ofVm of byVm) {
-    const { vmUid = '', order = 0 } = ofVm[0] ?? {};
+    const [last] = ofVm;
+    if (last === undefined) continue;
     // A deleted VM without a backup since the schedule's `agingIndex` keeps what it has.
-    const expiresAsDeleted =
-      ofVm.length > 1 && !existingUids.has(vmUid) && agingIndex !== undefined && order >= agingIndex;
-    const wanted = retained(settings.keep, expiresAsDeleted ? [...laterThan(order), ...ofVm] : ofVm);
+    const isAging = last.merge?.isAging ?? (agingIndex !== undefined && (last.order ?? 0) >= agingIndex);
+    const expiresAsDeleted = ofVm.length > 1 && !existingUids.has(last.vmUid) && isAging;
+    const wanted = retained(settings.keep, expiresAsDeleted ? [...laterThan(last), ...ofVm] : ofVm);
     for (const backup of ofVm) if (backup === ofVm[0] || wanted.has(backup)) kept.add(backup);
   }
   return made.filter((backup) => kept.has(backup));

@@ -114,7 +114,8 @@ function mergeRecord(tx: Transaction, { name, ticket, belongings }: HostMerge): 
   const schedules = objects.flatMap((one) => {
     if (one.kind !== 'backupschedule' || one.createdIndex === undefined) return [];
     const to = tx.state.table('backupschedule').get(one.name)?.createdIndex;
-    return to === undefined ? [] : { name: one.name, from: one.createdIndex, to };
+    const aging = one.agingIndex;
+    return to === undefined ? [] : { name: one.name, from: one.createdIndex, to, ...(aging && { aging }) };
   });
   const projects = objects.flatMap((one) =>
     one.kind === 'project' ? { name: one.name, from: one.createdIndex ?? 0 } : [],

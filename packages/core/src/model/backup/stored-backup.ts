@@ -19,6 +19,11 @@ export interface StoredBackup {
   readonly schedule: string | null;
   /** The `createdIndex` of that schedule, if it has one. */
   readonly scheduleIndex?: number | undefined;
+  /**
+   * Set if a merge has brought it: the log index of that merge, and whether the backup had reached the `agingIndex` of
+   * its schedule in the merged cluster.
+   */
+  readonly merge?: { readonly index: number; readonly isAging: boolean } | undefined;
   /** Whether its guest was `stopped`, `running`, or `quiesced` (had frozen its file systems). */
   readonly consistency: string;
   readonly sizeMib: number;

@@ -39,8 +39,10 @@ export const mergeSchema = z.strictObject({
   ticket: logIndex,
   /** The ids that the merged cluster has had, each with the last index that it knew of that time. */
   clusters: z.array(z.strictObject({ id: z.string().length(32), lastIndex: z.int().min(0) })).max(MERGES_MAX),
-  /** Its backup schedules, with their `createdIndex` there and here. */
-  schedules: z.array(z.strictObject({ name: vmNameSchema, from: logIndex, to: logIndex })).max(MERGES_MAX),
+  /** Its backup schedules, with their `createdIndex` there and here, and their `agingIndex` there. */
+  schedules: z
+    .array(z.strictObject({ name: vmNameSchema, from: logIndex, to: logIndex, aging: logIndex.optional() }))
+    .max(MERGES_MAX),
   /** Its projects, with their `createdIndex` there. */
   projects: z.array(z.strictObject({ name: nameSchema, from: z.int().min(0) })).max(MERGES_MAX),
 });
