@@ -105,6 +105,13 @@ const COLLISIONS: Readonly<Record<string, readonly [RegExp, (target: SampleClust
     /nas: .* another repository/,
     (...both) => both.map((one, at) => addKeyed(one, `${at}`.repeat(16), at)),
   ],
+  'a target with and without --no-secrets': [
+    /backup target nas: its key opens the secrets in only one/,
+    (target, lone) => {
+      run(target, { ...NAS, draft: { recipient: sampleRecipient(2) } });
+      run(lone, NAS);
+    },
+  ],
   retention: [
     /backup schedule nightly: .*\(keep.last\)/,
     (...both) =>
@@ -202,6 +209,17 @@ t.test("a secret with the same value, and a target with the same repository, kee
   t.equal(said(mergeInto(target, lone, { sameSecrets: [{ name: 'pw', valueIndex }] })), 'ok');
   t.same(secrets(), before);
   t.same(target.state.table('secret').get('pw')?.toldHostIds, [1, 2]);
+});
+
+t.test('a repository that the host has found damaged stays so, and no prune deletes from it', async (t) => {
+  const target = new SampleCluster();
+  const lone = loneCluster();
+  for (const cluster of [target, lone]) run(cluster, NAS);
+  const belongings = belongingsOf(lone.state, 1);
+  const unreadable = { message: 'a pack is missing' };
+  const objects = belongings.objects.map((one) => (one.kind === 'backuptarget' ? { ...one, unreadable } : one));
+  t.equal(said(target.apply(prepareMerge(target, { ...belongings, objects }).command)), 'ok');
+  t.same(target.state.table('backuptarget').get('nas')?.unreadable, unreadable);
 });
 
 t.test('a host keeps its last deploy, so the boot of an older generation still downgrades nothing', async (t) => {

@@ -59,6 +59,11 @@ export function bringTarget({ tx, spareKeys }: Arrival, { state: _, ...target }:
     spareKeys.add(target.keys?.secret).add(target.keys?.forAgents);
     if (isOtherRepository(present, target))
       return `the cluster has one with that name and another repository. ${recreate} under another name and path`;
+    if ((present.recipient === undefined) !== (target.recipient === undefined))
+      return `its key opens the secrets in only one of the clusters. Make them equal with \`n3xctl backup target set ${target.name}\`, and --secrets or --no-secrets`;
+    // No backup expires in a damaged repository, and only the host may have noticed the damage.
+    const { unreadable } = target;
+    if (unreadable !== undefined && present.unreadable === undefined) tx.put({ ...present, unreadable });
     return differenceProblem(present.settings, target.settings, `${recreate} like that one, or under another name`);
   }
   const twin = [...targets.all()].find(({ settings }) => settings.repository === target.settings.repository);
