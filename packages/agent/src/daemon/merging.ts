@@ -37,6 +37,7 @@ const ANSWER_MS = 45_000;
 const IDLE_MS = 10_000;
 const POLL_MS = 20;
 const RETRY_BACKOFF = [1_000, 15_000] as const;
+const BETWEEN_CLUSTERS = 'this host is joining a cluster: try again in a moment';
 
 /** The parts of the daemon that a merge needs. */
 export interface MergingDaemon {
@@ -69,6 +70,8 @@ export class Merging {
   readonly #queue = new KeyedQueue();
   #pending: PendingMerge | undefined;
   #isPreparing = false;
+  /** Set from the end of its member until the next one runs. That begins before the merge is recorded, and ends after. */
+  #isStopped = false;
   #isRetrying = false;
   /** Why the last attempt to finish the pending merge has failed. */
   #problem = 'it has not asked yet';
@@ -92,12 +95,12 @@ export class Merging {
 
   /** Whether this host is about to give up its cluster, which should then admit nobody. */
   get isUnderWay(): boolean {
-    return this.#isPreparing || this.isPending;
+    return this.#isPreparing || this.#isStopped || this.isPending;
   }
 
   /** What a pending merge waits for, and the way out. */
   get pendingText(): string | undefined {
-    if (this.#pending === undefined) return undefined;
+    if (this.#pending === undefined) return this.#isStopped ? BETWEEN_CLUSTERS : undefined;
     const { request, clusterId, membership } = this.#pending;
     const start = `host ${request.name} is joining cluster ${clusterId}, and keeps trying`;
     if (membership !== undefined) return `${start}. It cannot renumber its files: ${this.#problem}`;
@@ -226,7 +229,7 @@ export class Merging {
       let stopping: Promise<void> | undefined;
       try {
         const belongings = await this.#settled(member, (found) => {
-          stopping = daemon.stopMember();
+          stopping = this.#stopCluster();
           return found;
         });
         await stopping;
@@ -242,7 +245,7 @@ export class Merging {
         });
       } catch (error) {
         // A loop that has asked for the restart lease expects to end.
-        await (stopping ?? daemon.stopMember());
+        await (stopping ?? this.#stopCluster());
         await this.#runCluster();
         throw error;
       }
@@ -256,14 +259,21 @@ export class Merging {
     this.#pending = pending;
   }
 
+  #stopCluster(): Promise<void> {
+    this.#isStopped = true;
+    return this.#daemon.stopMember();
+  }
+
   /** Ends the merge, and starts the cluster that the data directory names. A failure ends the process. */
   async #runCluster(): Promise<void> {
     const { data, journal } = this.#daemon;
     const membership = data.identity.cluster;
     assert(membership !== undefined, 'only a member merges');
+    this.#isStopped = true;
     try {
       await this.#record(undefined);
       await this.#daemon.startMember(membership, await data.reload());
+      this.#isStopped = false;
     } catch (error) {
       journal.fatal('daemon.changeFailed', { message: describeError(error) });
       throw error;

@@ -87,7 +87,12 @@ export async function waitForDeployedGuests(context: Context, { changed, index }
   const open = () => changed.filter((name) => !ended.has(name));
   const check = async (): Promise<true | undefined> => {
     if (open().length === 0) return true;
-    const [vms, sets] = await listGuests(context, deadline);
+    const lists = await listGuests(context, deadline).catch((error: unknown) => {
+      // The same deploy may have given the host a join token.
+      if (!(error instanceof N3xError && error.code === ERROR_CODES.notInitialised)) throw error;
+    });
+    if (lists === undefined) return undefined;
+    const [vms, sets] = lists;
     for (const name of open()) {
       const guest = [...vms.items, ...sets.items].find((one) => one.name === name && !one.deleting);
       const outcome = guest && (await outcomeOf(context, guest, index));

@@ -11,6 +11,7 @@ import { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { waitForDeploy, waitForDeployedGuests } from '../../wait/deploy-wait.ts';
+import { pollWithProgress } from '../../wait/poll.ts';
 import { readHostFile } from '../collection/flake/host-file.ts';
 import { flakeGroups } from '../collection/flake/options.ts';
 import { activationOf } from './activation.ts';
@@ -33,20 +34,43 @@ async function readDeclared(path: string): Promise<string> {
   }
 }
 
-/** The objects and images that this host knows of. A deploy needs no quorum, and no cluster. */
-async function knownObjects(context: Context) {
+/** Time in ms for which a deploy waits for a join of its host. */
+const JOIN_WAIT_MS = 30_000;
+
+/** The objects and images that this host knows of. Undefined without a state, or with one from before its join. */
+async function readObjects(context: Context, host: string) {
   const read = { query: { consistency: 'stale' } } as const;
   try {
     const [{ items, more = [] }, images] = await Promise.all([
       context.call('exportObjects', read),
       context.call('listImages', read),
+      context.call('getHost', { ...read, params: { name: host } }),
     ]);
     const sizes = images.items.flatMap(({ name, content }) => (content ? [[name, content.bytes]] : []));
     return { all: [...items, ...more], imageBytes: Object.fromEntries(sizes) };
   } catch (error) {
-    if (error instanceof N3xError && error.code === ERROR_CODES.notInitialised) return { all: [], imageBytes: {} };
+    const code = error instanceof N3xError ? error.code : undefined;
+    if (code === ERROR_CODES.notInitialised || code === ERROR_CODES.notFound) return undefined;
     throw error;
   }
+}
+
+/**
+ * The objects and images of this host's cluster. A deploy needs no quorum, and no cluster. But it waits for a join:
+ * guests that it takes for new ones would lose the order of their disks and interfaces.
+ */
+function knownObjects(context: Context, host: string) {
+  const patience = new Deadline(Math.min(JOIN_WAIT_MS, (context.timeoutMs ?? WAIT_TIMEOUT_MS) / 2));
+  const check = async () => {
+    const known = await readObjects(context, host);
+    if (known !== undefined) return known;
+    const { initialised, joining } = await context.call('getLocal');
+    if (joining === undefined) return initialised && !patience.passed ? undefined : { all: [], imageBytes: {} };
+    if (patience.passed) throw new CommandFailure(ERROR_CODES.conflict, printable(joining));
+    return undefined;
+  };
+  const status = () => ({ what: `the join of ${host}`, show: 'n3xctl cluster status' });
+  return pollWithProgress(context, new Deadline(2 * JOIN_WAIT_MS), status, check);
 }
 
 const textOf = ({ kind, name }: Pick<Declaration, 'kind' | 'name'>) => `${kind} ${name}`;
@@ -56,7 +80,7 @@ export async function deploy(context: Context, _args: readonly string[], options
   context.refuseStale();
   const text = await readDeclared(options.file);
   const { name: host } = await context.call('getLocal');
-  const { all, imageBytes } = await knownObjects(context);
+  const { all, imageBytes } = await knownObjects(context, host);
   const present = { existing: all.map(({ object }) => object), imageBytes };
   const declared = await readHostFile(flakeGroups(context.terminal), parseJson(text), host, present);
   const { atBoot = false, take = false, prune = false, yes = false } = options;
