@@ -242,14 +242,14 @@ async function sendRequest(
   return answer;
 }
 
-/** Reads a whole stream as text. Rejects if it exceeds {@link MESSAGE_BYTES_MAX}. */
+/** Reads a whole stream as text, and leaves a duplex open for the answer. Rejects if it exceeds {@link MESSAGE_BYTES_MAX}. */
 async function readBounded(stream: Readable): Promise<string> {
   let bytes = 0;
   stream.on('data', (chunk: Uint8Array) => {
     bytes += chunk.length;
     if (bytes > MESSAGE_BYTES_MAX) stream.destroy(new Error(`the message exceeds ${MESSAGE_BYTES_MAX} bytes`));
   });
-  return await text(stream);
+  return await text(stream.iterator({ destroyOnReturn: false }));
 }
 
 /** Asks Nix about many paths. Returns the lines of its answers. */

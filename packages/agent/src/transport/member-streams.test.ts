@@ -54,7 +54,7 @@ t.test('bytes pass in both directions, and each direction ends independently', a
   const far = b.taken[0]?.duplex;
   if (far === undefined) throw new Error('no tunnel');
   near.end('question');
-  t.equal((await buffer(far)).toString(), 'question');
+  t.equal((await buffer(far.iterator({ destroyOnReturn: false }))).toString(), 'question');
   far.end('answer');
   t.equal((await buffer(near)).toString(), 'answer');
   await until('both are closed', () => near.destroyed && far.destroyed);
