@@ -25,6 +25,7 @@ let
     };
   };
   pkgs = lib.genAttrs [
+    "bubblewrap"
     "ceph-client"
     "conntrack-tools"
     "restic"

@@ -149,6 +149,7 @@ t.test('the module', async (t) => {
   const hostModule = `hostModule = { lib, ... }: { options.microvm = {
       host.enable = lib.mkOption { default = true; };
       stateDir = lib.mkOption { default = "/var/lib/microvms"; };
+      vms = lib.mkOption { default = { }; };
     }; };`;
   t.match(module('{ enable = true; }', hostModule), { unit: { serviceConfig: { RestrictNamespaces: true } } });
   for (const own of ['supervisor = "direct"', 'state_dir = "/srv/vms"']) {
