@@ -6,6 +6,7 @@ import { type Vm, type VmPhase, type VmSpecInput, vmSpecSchema } from '../model/
 import type { ConfState } from '../raft/types.ts';
 import type { Command } from './command.ts';
 import { COMMAND_FORMATS } from './command.ts';
+import { arbitraryDeploy } from './deploy/test-arbitrary.ts';
 import { SAMPLE_START_MS, sampleFacts, sampleSettings } from './sample.ts';
 import { waitsForHost } from './state/indexes.ts';
 import type { ClusterState } from './state/state.ts';
@@ -504,6 +505,7 @@ export const arbitraryStep: fc.Arbitrary<Step> = fc.oneof(
           { weight: 6, arbitrary: arbitraryMove },
           { weight: 3, arbitrary: network },
           { weight: 1, arbitrary: arbitraryShaping },
+          { weight: 1, arbitrary: arbitraryDeploy },
           { weight: 4, arbitrary: arbitraryRollout },
           { weight: 5, arbitrary: arbitrarySetCommand },
           { weight: 3, arbitrary: volumeCommand },
