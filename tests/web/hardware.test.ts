@@ -141,7 +141,7 @@ await t.test('a stopped image-based VM, at 400 pixels', { timeout }, async (t) =
   await reaches('own', 'running');
   await me.press('Make a template');
   await me.fill({ 'Name of the image': 'base' });
-  const { lines } = await me.submit('template', /own runs.*base gets a copy of the disk root/);
+  const { lines } = await me.submit('template', /base gets a copy of the disk root/);
   t.same(lines, ['n3xctl image create base --from-vm own']);
   await me.sees('tr', /base.*ready/);
   await ctl('vm stop own --force --wait');

@@ -35,3 +35,20 @@ t.test('a new maxLoss makes volumes of images, unless that takes a share or an u
   t.equal(requestFor([IMAGE], { atNextStart: true }).type, 'apply');
   t.equal(requestFor([]).type, 'apply');
 });
+
+t.test('a new guest waits until the restart of its n3xd is over', async (t) => {
+  const { state, db } = new DataCluster({ source, failover: 'stay' });
+  const stepWith = (restarting: object | undefined) => {
+    const input = {
+      state,
+      host: { ...state.host(1), restarting },
+      deploy: { objects: [] },
+      handOver: { guests: [{ name: 'web', runner: source.ref, evaluated: prebuilt, autostart: true }] },
+      answers: new Map(),
+      isPatient: true,
+    } as never as StepInput;
+    return declaredStep(input, { kind: 'vm', name: 'web', spec: db.spec }).type;
+  };
+  t.equal(stepWith({}), 'wait');
+  t.equal(stepWith(undefined), 'request');
+});

@@ -179,6 +179,9 @@ function updateStep(input: StepInput, vm: Vm, declared: DeclaredVm): DeployStep 
 function hostGuestStep(input: StepInput, entry: DeployedObject, guest: HostGuest, declared: DeclaredVm): DeployStep {
   const { state, host, deploy, handOver } = input;
   const vm = state.vm(declared.name);
+  // The same switch may have restarted n3xd, and until that is over the cluster gives the host no VM.
+  const isArriving = vm === undefined || entry.change === 'moved';
+  if (isArriving && input.isPatient && (host.restarting ?? host.shutdownIndex) !== undefined) return WAIT;
   if (vm === undefined || (vm.assignment?.hostId === host.id && !input.answers.has('adopt') && awaitsTakeOver(vm))) {
     const request = { type: 'adopt', guest, declared: declared.spec, take: handOver.take } as const;
     return once(input, 'adopt', request, 'somebody has deleted it');
