@@ -47,6 +47,7 @@ let
     inherit (pkgs.stdenv.hostPlatform) system;
     inherit collection;
     guests = lib.genAttrs names.right guestOf;
+    otherBlocks = lib.optionals hasHostModule (lib.subtractLists names.right (lib.filter isVmName (lib.attrNames config.microvm.vms)));
   };
   file = pkgs.writeTextFile {
     name = "n3x-deploy.json";

@@ -161,6 +161,9 @@ async function options(nix: Nix): Promise<void> {
   const expected = /would lose \/var\/lib\/n3x .* its restartTriggers.* restartUnits of sops-nix.*"prompts":false/;
   match(String(await of(`${ON} ${hazards}`, told)), expected);
 
+  const onlyCollection = '{ services.n3x = { enable = true; collection.backupTargets.nas.repository = "/mnt/nas"; }; }';
+  match(String(await of(onlyCollection, FILE)), /"guests":\{\},"otherBlocks":\["app"\]/);
+
   const off = unitsSchema.parse(await of('{ services.n3x.enable = true; }', UNITS));
   equal(off['n3x-deploy.service'], undefined);
   match(off['install-microvm-app.service'] ?? '', /^X-YieldsToN3x=true$.*^ExecStartPre=/ms);

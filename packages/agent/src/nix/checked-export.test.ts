@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { duplexPair } from 'node:stream';
 import t from 'tap';
+import { WrongHash } from './checked-export.ts';
 import { fetchPath, type StorePeer } from './store-exchange.ts';
 
 const directory = await mkdtemp(join(tmpdir(), 'n3x-export-'));
@@ -44,9 +45,9 @@ function peer(name: string, answer: Buffer): StorePeer {
 const spool = join(directory, 'spool');
 const options = { nix: { binary: 'nix', extraConfig: configOf('reader'), buildTimeoutMs: 60_000 }, directory, spool };
 const liars: string[] = [];
-const onWrongHash = (name: string) => void liars.push(name);
+const onFailure = (name: string, error: unknown) => error instanceof WrongHash && liars.push(name);
 const fetch = (...peers: StorePeer[]) =>
-  fetchPath(source.path, peers, { ...options, onWrongHash }, new AbortController().signal);
+  fetchPath(source.path, peers, { ...options, onFailure }, new AbortController().signal);
 const stored = async () => (await readdir(join(directory, 'reader/nix/store'))).filter((name) => name !== '.links');
 
 await t.test('Nix itself takes false content', async (t) => {

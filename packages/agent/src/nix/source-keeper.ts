@@ -15,6 +15,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import { mkdir } from '../base/disk.ts';
 import { DriverFailure } from '../base/failure.ts';
 import { BUILD_LOG, BuildLog } from './build-log.ts';
+import { WrongHash } from './checked-export.ts';
 import { storedSource } from './flake-lock.ts';
 import { exactSources, resolveSource, type SourcesContext } from './guest-sources.ts';
 import { Nix } from './nix-build.ts';
@@ -154,11 +155,14 @@ export class SourceKeeper {
   /** Fetches a store path of a VM from another host. Returns whether one had it. Nix runs in `directory`. */
   async fetch(vm: string, path: string, signal: AbortSignal, directory = '/'): Promise<boolean> {
     const { settings, storePeers, journal, gcrootsDir: spool } = this.#options;
-    const onWrongHash = (from: string) => journal.log('warn', 'nix.wrongHash', { path, from });
+    const onFailure = (from: string, error: unknown) =>
+      error instanceof WrongHash
+        ? journal.log('warn', 'nix.wrongHash', { path, from })
+        : journal.log('info', 'nix.notCopied', { path, from, message: describeError(error) });
     const from = await fetchPath(
       path,
       storePeers(vm, path),
-      { nix: settings().nix, directory, spool, onWrongHash },
+      { nix: settings().nix, directory, spool, onFailure },
       signal,
     );
     if (from !== undefined) journal.log('info', 'microvm.pathFetched', { ...(vm && { vm }), path, from });

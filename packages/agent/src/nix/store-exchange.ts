@@ -15,7 +15,7 @@ import { errorOf } from '@n3x/core/base/nix-output';
 import { z } from 'zod';
 import { type Exec, exec } from '../base/exec.ts';
 import { Pace } from '../base/pace.ts';
-import { WrongHash, withCheckedExport } from './checked-export.ts';
+import { withCheckedExport } from './checked-export.ts';
 import { callNix, type NixOptions, storeProgram } from './nix-calls.ts';
 
 /** Maximum size in bytes of a request or a list of paths. */
@@ -56,8 +56,8 @@ export interface StoreOptions {
   readonly standbyFor?: string | undefined;
   /** Time in ms after which a silent peer is given up. Default: 30 s. */
   readonly silenceMs?: number;
-  /** Called when a peer has sent a source with the wrong hash. */
-  readonly onWrongHash?: (peer: string) => void;
+  /** Called when a path has not come from a peer. */
+  readonly onFailure?: (peer: string, error: unknown) => void;
 }
 
 /** A host that may have a path. */
@@ -155,7 +155,7 @@ async function fetchFrom(peer: StorePeer, path: string, options: StoreOptions, s
     return true;
   } catch (error) {
     if (signal.aborted) throw error;
-    if (error instanceof WrongHash) options.onWrongHash?.(peer.name);
+    options.onFailure?.(peer.name, error);
     // The peer is unreachable, or its data is not a store path. Another one may do better.
     return false;
   }

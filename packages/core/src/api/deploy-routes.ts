@@ -25,6 +25,8 @@ export const handOverSchema = z.strictObject({
   objects: declarationsSchema,
   /** The VMs among `objects` that belong on this host. n3x adopts their microVMs. */
   guests: z.array(hostGuestSchema).max(DECLARED_MAX),
+  /** The entries of `microvm.vms` that the host has, but does not hand over. Their VMs stay as they are. */
+  otherBlocks: z.array(nameSchema).max(DECLARED_MAX).default([]),
   /** Take over objects of the same names that are somebody else's. */
   take: z.boolean().default(false),
   /** Delete the objects of the host's collection that no host declares. Their volumes are kept. */

@@ -5,6 +5,8 @@ import { mayResume } from '../machine/deploy/deploy.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { isConfined } from '../machine/user/guarded.ts';
+import { DECLARED_MAX } from '../model/collection/collection.ts';
+import { type Deploy, declaredIn } from '../model/deploy/deploy.ts';
 import type { Host } from '../model/host/host.ts';
 import { isPrebuilt } from '../model/vm/vm.ts';
 import type { DeployRequest } from '../ports/deploy.ts';
@@ -15,14 +17,22 @@ import { type Asking, DeployRun } from './run.ts';
 const AFTER_BOOT_MS = 600_000;
 
 /** The objects of a hand-over, as the log records them. */
-function listOf({ objects, guests }: HandOver) {
+export function listOf({ objects, guests, otherBlocks }: HandOver, last: Deploy | undefined) {
   const microvms = new Set(guests.map(({ name }) => name));
-  return objects.map((one) => {
+  const declared = objects.map((one) => {
     const { kind, name } = one;
     if (one.kind !== 'vm' || one.spec.source.kind !== 'flake' || !microvms.has(name)) return { kind, name };
     const { source } = one.spec;
     return { kind, name, isMicrovm: true as const, ...(isPrebuilt(source) && { runner: source.ref }) };
   });
+  // A guest whose block is still there is not removed, as after `manageMicrovms` was turned off.
+  const kept = otherBlocks
+    .map((name) => ({ kind: 'vm' as const, name, isMicrovm: true as const }))
+    .filter(
+      (one) =>
+        declaredIn(last, one)?.isMicrovm && !objects.some(({ kind, name }) => kind === 'vm' && name === one.name),
+    );
+  return [...declared, ...kept].slice(0, DECLARED_MAX);
 }
 
 /** It sends one request at a time. So the requests of a later deploy never overtake those of an earlier one. */
@@ -63,7 +73,7 @@ export class DeployWorker extends Worker<'deploy', DeployRequest> {
     const { activation } = handOver;
     const { deploy } = host;
     if (deploy?.id !== activation.id) {
-      const begin = { type: 'deployBegin', hostId, activation, objects: listOf(handOver) } as const;
+      const begin = { type: 'deployBegin', hostId, activation, objects: listOf(handOver, deploy) } as const;
       this.host.offer('deploy', { ...begin, ...(deploy && { after: deploy.id }) });
     } else if (deploy.state === 'applying') this.#advance(turn, host, handOver);
     else if (mayResume(state, host)) this.host.offer('deploy', { type: 'deployResume', hostId, id: deploy.id });

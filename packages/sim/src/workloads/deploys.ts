@@ -42,7 +42,15 @@ function handOverOf(host: string, runners: Runners, activation: Omit<Activation,
   });
   const guests = [...runners].map(([name, runner]) => ({ name, runner, evaluated, autostart: true }));
   const digest = recordHash(host, Object.fromEntries(runners)).toString(16);
-  return { activation: { ...activation, digest }, objects, guests, take: false, prune: false, yes: false };
+  return {
+    activation: { ...activation, digest },
+    objects,
+    guests,
+    otherBlocks: [],
+    take: false,
+    prune: false,
+    yes: false,
+  };
 }
 
 export class DeployFeature implements WorkloadFeature {

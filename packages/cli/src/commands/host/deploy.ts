@@ -4,7 +4,7 @@ import type { Declaration } from '@n3x/core/api/collection-routes';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { parseJson } from '@n3x/core/base/json';
-import { hostCollection } from '@n3x/core/model/deploy/deploy';
+import { declaredIn, hostCollection } from '@n3x/core/model/deploy/deploy';
 import { type Context, WAIT_TIMEOUT_MS } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
@@ -97,9 +97,8 @@ export async function deploy(context: Context, _args: readonly string[], options
   const ended = await waitForDeploy(context, host, activation.id, deadline);
   if (ended === undefined) return await leave('has no quorum; its guests follow as soon as it has one');
   const guests = await waitForDeployedGuests(context, ended, deadline);
-  const names = new Set(declared.objects.map(textOf));
   const left = all.filter(
-    ({ collection, object }) => collection === hostCollection(host) && !names.has(textOf(object)),
+    ({ collection, object }) => collection === hostCollection(host) && !declaredIn(ended, object),
   );
   if (left.length > 0 && !prune) {
     const which = firstFew(
@@ -107,7 +106,7 @@ export async function deploy(context: Context, _args: readonly string[], options
       5,
     );
     context.note(
-      `note: no longer declared, and kept with all data: ${which}. \`n3xctl host deploy --prune\` deletes them`,
+      `note: no longer declared, and kept with all data: ${which}. Unless another host is to get them, \`n3xctl host deploy --prune\` deletes them`,
     );
   }
   const lines = guests.flatMap(({ name, failure, text }) => (failure ? [] : `vm ${name}: ${printable(text)}\n`));

@@ -1,7 +1,7 @@
 /** Reads what `nix/deploy.nix` writes for a host: the guests of its `microvm.vms`, and the options of its collection. */
 import { text } from 'node:stream/consumers';
 import type { Declaration } from '@n3x/core/api/collection-routes';
-import type { HostGuest } from '@n3x/core/api/deploy-routes';
+import type { HandOver } from '@n3x/core/api/deploy-routes';
 import { parseJson } from '@n3x/core/base/json';
 import { guestFactsSchema } from '@n3x/core/guest/guest-facts';
 import { hostCollection } from '@n3x/core/model/deploy/deploy';
@@ -43,6 +43,7 @@ const fileSchema = z.object({
   version: z.literal(1),
   system: nixSystemSchema,
   guests: z.record(z.string(), guestSchema),
+  otherBlocks: z.array(z.string()).default([]),
   collection: z.record(z.string(), z.record(z.string(), z.record(z.string(), z.unknown()))),
 });
 
@@ -81,8 +82,8 @@ export async function readHostFile(
   content: unknown,
   host: string,
   present?: ClusterContents,
-): Promise<{ readonly objects: Declaration[]; readonly guests: HostGuest[] }> {
-  const { system, guests, collection } = validated(fileSchema, content, "the host's configuration");
+): Promise<Pick<HandOver, 'objects' | 'guests' | 'otherBlocks'>> {
+  const { system, guests, otherBlocks, collection } = validated(fileSchema, content, "the host's configuration");
   const entries = Object.entries(guests);
   const blocks = entries.map(([name, guest]) => [
     name,
@@ -100,6 +101,7 @@ export async function readHostFile(
       completed(one, Object.hasOwn(guests, one.name) ? guests[one.name] : undefined, system),
     ),
     guests: entries.map(([name, { runner, facts, autostart }]) => ({ name, runner, evaluated: facts, autostart })),
+    otherBlocks,
   };
 }
 
