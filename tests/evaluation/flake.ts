@@ -56,8 +56,12 @@ async function evaluateApart(nix: Nix, check: string, system: string): Promise<v
 
 function checkItem(file: string, system: string): Item {
   const name = basename(file, '.nix');
-  const check = `n3x.checks.${system}.${nixString(name)}`;
   const text = read(file);
+  const output = `n3x.checks.${system}.${nixString(name)}`;
+  // It would download its own microvm.nix.
+  const check = text.includes('_module.args.microvm')
+    ? `(${output}.extend { modules = [ { _module.args.microvm = folders.microvm; } ]; })`
+    : output;
   const hasModule = /\.\/shared\/|\/module\.nix/.test(text);
   const tables = text.match(/(?<=\.\.\/\.\.\/)[\w/.-]+\.json/g) ?? [];
   return {

@@ -100,8 +100,8 @@ function settingsOf(
   return { units, etc, faults: hasModule ? [] : ['no-daemon'] };
 }
 
-/** Builds a configuration on a host, and runs `nixos-rebuild` with it. */
-export async function deploy(lab: Lab, host: Host, deployed: Deployed, action = 'switch'): Promise<Run> {
+/** Builds the guests of a configuration on a host. Returns the configuration in the terms of the double. */
+export async function prepare(host: Host, deployed: Deployed): Promise<Settings> {
   const settings = JSON.stringify({ collection: {}, ...deployed, n3x: PACKAGE });
   const nix = [`${PACKAGE}/lib/n3x/tests/hosts/deploys/host.nix`, '--argstr', 'settings', settings];
   const limit = { timeoutMs: STEP_MS };
@@ -121,6 +121,11 @@ export async function deploy(lab: Lab, host: Host, deployed: Deployed, action = 
       '775',
       ...['', '/persist'].map((below) => `${STATE_DIRECTORY}/${name}${below}`),
     ]);
-  const flake = await lab.configuration('deployed', settingsOf(host, deployed, made));
-  return await host.run(['nixos-rebuild', action, '--flake', flake], { timeoutMs: 2 * STEP_MS });
+  return settingsOf(host, deployed, made);
+}
+
+/** Builds a configuration on a host, and switches to it. */
+export async function deploy(lab: Lab, host: Host, deployed: Deployed): Promise<Run> {
+  const flake = await lab.configuration('deployed', await prepare(host, deployed));
+  return await host.run(['nixos-rebuild', 'switch', '--flake', flake], { timeoutMs: 2 * STEP_MS });
 }

@@ -44,7 +44,9 @@ class Machine:
         return printed
 
     def fail(self, command):
-        assert self.execute(command)[0] != 0, f"{self.name}: {command}: exit 0"
+        code, printed = self.execute(command)
+        assert code != 0, f"{self.name}: {command}: exit 0"
+        return printed
 
     def wait_until_succeeds(self, command):
         results = []

@@ -7,14 +7,18 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { until } from '../../e2e/until.ts';
+import { type Deployed, prepare as prepareDeploy } from '../../hosts/deploys/deploy.ts';
 import type { Host } from '../../hosts/host.ts';
 import { CHECKOUT, PACKAGE } from '../../hosts/host-root.ts';
 import { Lab } from '../../hosts/lab.ts';
+import { giveFlake } from '../../hosts/own-data/wiki.ts';
 import type { Settings } from '../settings.ts';
 import { SWITCHING_SYSTEMS, TABLE_FILE } from '../switching.ts';
 import { CHECKS, type CheckHost, evaluate, evaluateCheck } from './evaluate.ts';
 
-const RUNNABLE = [...CHECKS, 'switching'];
+/** The checks whose configurations need nixpkgs. */
+const IMITATED: Readonly<Record<string, () => Trial>> = { switching: switchingTrial, microvms: microvmsTrial };
+const RUNNABLE = [...CHECKS, ...Object.keys(IMITATED)];
 const PATIENT = { timeoutMs: 900_000 };
 
 /** A call of a method of `Machine` in driver.py. */
@@ -125,9 +129,30 @@ function switchingTrial(): Trial {
   return { script: script.replace(/\/nix\/store\/\w+-switching\.json/, TABLE_FILE), names: ['machine'], prepare };
 }
 
+/** The check `microvms`, with the units of microvm.nix and the guest of `tests/hosts/deploys`. */
+function microvmsTrial(): Trial {
+  const script = evaluate(`(import ${CHECKOUT}/nix/checks/microvms.nix { lib = { }; microvm = null; }).testScript`);
+  const prepare = async (lab: Lab) => {
+    const host = lab.host('n1');
+    await giveFlake(host);
+    const managed = (wiki: Deployed['blocks'][string]) =>
+      prepareDeploy(host, { n3x: 'manageMicrovms', init: true, blocks: { wiki } });
+    const specialisations = await lab.systems('n1', {
+      managed: await managed({ version: 1 }),
+      good: await managed({ version: 2 }),
+      bad: await managed({ version: 3, fails: true }),
+    });
+    const alone = await prepareDeploy(host, { n3x: 'none', blocks: { wiki: { version: 1 } } });
+    const flake = await lab.configuration('microvms', { ...alone, specialisations });
+    await host.must(['nixos-rebuild', 'boot', '--flake', flake], PATIENT);
+    await host.reboot();
+  };
+  return { script: String(script), names: ['machine'], prepare };
+}
+
 /** Whether the script of a check passes, and no VM ran twice meanwhile. */
 async function passes(check: string): Promise<boolean> {
-  const { script, names, prepare } = check === 'switching' ? switchingTrial() : trialOf(check);
+  const { script, names, prepare } = IMITATED[check]?.() ?? trialOf(check);
   const lab = await Lab.start({ hosts: names.length, nixos: true });
   try {
     await prepare(lab);
