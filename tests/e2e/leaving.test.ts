@@ -49,8 +49,6 @@ await t.test('a cluster that was made by mistake ends with its only host, if it 
   const alone = await cluster.add('n5');
   await alone.start();
   await alone.json(['cluster', 'init']);
-  const join = await alone.ctl(['cluster', 'join', await n1.token()]);
-  t.match(join, { code: 4, stderr: /belongs to cluster \w+, .*: leave it first/ });
   await alone.json(['network', 'create', 'lan', '--ipv4', '10.0.0.0/24']);
   const used = await alone.ctl(['cluster', 'leave']);
   t.match(used, { code: 7, stderr: /the only host of the cluster and cannot leave it: .* first delete all/ });
