@@ -38,12 +38,12 @@ interface Guest {
   readonly release: string;
   /** The mount points with `nouuid` in their options. */
   readonly withoutUuid: readonly string[];
-  /** Derivations of packages that a binary cache has. */
-  readonly cached: Readonly<Record<'qemu' | 'erofs-utils' | 'stratovirt', string>>;
+  /** Derivations of packages that a binary cache has. The guest needs one of each list that is not empty. */
+  readonly cached: Readonly<Record<'qemu' | 'erofs-utils' | 'stratovirt', readonly string[]>>;
 }
 
 async function evaluateGuest(nix: Nix, input: FlakeInput): Promise<Guest> {
-  const qemu = input.spec.placement.emulate ? 'qemu' : inlineOf(input).devices ? 'qemu_kvm' : 'qemu_test';
+  const qemu = input.spec.placement.emulate ? 'qemu' : inlineOf(input).devices ? 'qemu_kvm' : 'qemu_kvm qemu_test';
   const expression = `let
     inherit ((callFlake ./.).nixosConfigurations.${nixString(input.name)}) config;
     plain = nixpkgs.legacyPackages.${input.system};
@@ -55,9 +55,9 @@ async function evaluateGuest(nix: Nix, input: FlakeInput): Promise<Guest> {
     inherit (lib.trivial) release;
     withoutUuid = lib.attrNames (lib.filterAttrs (_: one: lib.elem "nouuid" one.options) config.fileSystems);
     cached = {
-      qemu = if config.microvm.hypervisor == "qemu" then plain.${qemu}.drvPath else "";
-      stratovirt = if config.microvm.hypervisor == "stratovirt" then plain.stratovirt.drvPath else "";
-      erofs-utils = nixpkgs.legacyPackages.${input.spec.placement.system ?? input.system}.erofs-utils.drvPath;
+      qemu = if config.microvm.hypervisor == "qemu" then map (one: one.drvPath) (with plain; [ ${qemu} ]) else [ ];
+      stratovirt = if config.microvm.hypervisor == "stratovirt" then [ plain.stratovirt.drvPath ] else [ ];
+      erofs-utils = [ nixpkgs.legacyPackages.${input.spec.placement.system ?? input.system}.erofs-utils.drvPath ];
     };
   }`;
   return (await nix.evaluate(expression, writeFlake(input).files)) as Guest;
@@ -67,8 +67,11 @@ async function evaluateGuest(nix: Nix, input: FlakeInput): Promise<Guest> {
 function checkClosure(nix: Nix, guest: Guest): void {
   const closure = nix.store.closure(guest.runner);
   const paths = new Set(closure.map(({ path }) => path));
-  for (const [name, path] of Object.entries(guest.cached)) {
-    ok(path === '' || paths.has(path), `the guest has another ${name} than nixpkgs, so no cache has it`);
+  for (const [name, cached] of Object.entries(guest.cached)) {
+    ok(
+      cached.length === 0 || cached.some((path) => paths.has(path)),
+      `the guest has another ${name} than nixpkgs, so no cache has it`,
+    );
   }
   const carrier = closure.find(({ sources }) => sources.some((source) => nix.store.isNixpkgs(source)));
   equal(carrier?.path, undefined, 'the guest has the source of nixpkgs');

@@ -1,5 +1,5 @@
 /** Evaluates whole NixOS systems, and checks what n3x needs of a host and of a guest. */
-import { deepEqual, equal } from 'node:assert/strict';
+import { deepEqual, equal, ok } from 'node:assert/strict';
 import { fileSchema } from '@n3x/agent/config/schema';
 import type { Nix } from './item.ts';
 import type { Files } from './nix.ts';
@@ -19,8 +19,8 @@ interface Described {
   readonly derivation: string;
   /** n3xd's settings, on a host of n3x. */
   readonly settings: unknown;
-  /** In a guest: the store path of the QEMU that nixpkgs's cache has. */
-  readonly qemu: string | null;
+  /** In a guest: the store paths of the QEMUs that nixpkgs's cache has, and that versions of microvm.nix take. */
+  readonly qemu: readonly string[] | null;
   readonly more: unknown;
 }
 
@@ -34,7 +34,10 @@ function checkGuest({ store }: Nix, { derivation, qemu }: Described): void {
   );
   const scripts = closure.filter(({ path }) => /^\/nix\/store\/\w+-microvm-/.test(path));
   for (const used of JSON.stringify(scripts).match(/\/nix\/store\/[\w.+-]+(?=\/bin\/qemu-system-)/g) ?? []) {
-    equal(used, qemu, `the host would have to compile ${used}, because it is not nixpkgs's qemu_test`);
+    ok(
+      qemu?.includes(used),
+      `the host would have to compile ${used}, because it is not nixpkgs's qemu_kvm or qemu_test`,
+    );
   }
 }
 
@@ -50,7 +53,7 @@ export async function evaluateSystem(nix: Nix, system: string, files: Files = {}
     in {
       derivation = (if isGuest then config.microvm.declaredRunner else config.system.build.toplevel).drvPath;
       settings = if config.services.n3x.enable or false then config.services.n3x.settings else null;
-      qemu = if isGuest then pkgs.qemu_test.outPath else null;
+      qemu = if isGuest then [ pkgs.qemu_kvm.outPath pkgs.qemu_test.outPath ] else null;
       more = ${more};
     }`,
     files,

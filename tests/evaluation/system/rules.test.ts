@@ -75,7 +75,7 @@ t.test('a variable that is too long for Linux fails an item, also in a dependenc
 
 t.test("a guest has neither nixpkgs's source nor a QEMU of its own, and n3xd accepts a host's settings", async (t) => {
   const faults = async (config: string) => {
-    const system = `{ pkgs.qemu_test = ${make('qemu')}; config = { ${config} }; }`;
+    const system = `{ pkgs.qemu_test = ${make('qemu')}; pkgs.qemu_kvm = ${make('qemu-kvm')}; config = { ${config} }; }`;
     return (await outcomeOf(async (nix) => void (await evaluateSystem(nix, system)))).faults;
   };
   const guest = (qemu: string, disk: string) => {
