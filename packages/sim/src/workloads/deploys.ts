@@ -222,7 +222,10 @@ export class DeployFeature implements WorkloadFeature {
   /** Each host is deployed once more. Only a deploy that has told of a failure is repeated. */
   #deployLast(host: SimulatedHost): void {
     const state = host.loop?.state;
-    const { deploy } = state?.host(host.id) ?? {};
+    const { deploy, cordonedSinceMs } = state?.host(host.id) ?? {};
+    // A host that other users have drained takes no guest, and its deploy says so.
+    if (cordonedSinceMs !== undefined)
+      host.command(`undrain.${++this.#serial}`, { type: 'hostUndrain', name: host.name }, 5_000, () => undefined);
     const isOver = deploy?.state === 'done' && deploy.id === this.#ports.lastOf(host.name)?.activation.id;
     const hasFailed =
       state !== undefined &&

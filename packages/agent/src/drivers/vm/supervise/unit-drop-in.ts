@@ -108,7 +108,7 @@ async function writeDropIn(units: string, unit: string, text: string): Promise<b
 /** Records whether n3xd wants the unit to run. */
 export async function setWanted(units: string, unit: string, isWanted: boolean): Promise<void> {
   const directory = dropInDirectory(units, unit);
-  if (!isWanted) return await rm(join(directory, WANTED_FILE), { force: true });
+  if (!isWanted) return await unlessMissing(rm(join(directory, WANTED_FILE)), 'ENOTDIR');
   await mkdir(directory, { recursive: true });
   await writeFile(join(directory, WANTED_FILE), '');
 }
