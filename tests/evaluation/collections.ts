@@ -86,7 +86,7 @@ const ERRORS: readonly (readonly [line: string, error: RegExp])[] = [
   ['projects.shop.memory = "4G...8G"', /projects.shop.memory' is not of type .*quota/],
   [
     'backupTargets.nas = { repository = "/a"; keyFile = ./key; }',
-    /keyFile' is not of type `absolute path on the hosts/,
+    /keyFile' is not of type `null or absolute path on the hosts/,
   ],
   ['devices.gpu.hosts.n1.pcie = { }', /devices.gpu.hosts.n1.pcie' does not exist/],
 ];
