@@ -14,6 +14,7 @@
   openssh,
   rclone,
   restic,
+  rsync,
   socat,
   ipmitool,
   openipmi,
@@ -47,6 +48,7 @@ mkShell {
     openssh
     rclone
     restic
+    rsync
     socat
     ipmitool
     openipmi

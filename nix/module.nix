@@ -114,6 +114,8 @@ let
         pkgs.socat
         # Backups. They also need setpriv from util-linux.
         cfg.resticPackage
+        # Copies folders between hosts.
+        pkgs.rsync
         # File systems of volumes, and the extents and flags of their images.
         pkgs.e2fsprogs
         pkgs.dosfstools
@@ -131,6 +133,8 @@ let
       ++ optional (config.boot.loader.grub.enable or false) (
         if config.boot.loader.grub.efiSupport then pkgs.grub2_efi else pkgs.grub2
       )
+      # Takes the snapshots of folders on btrfs and ZFS.
+      ++ config.system.fsPackages or [ ]
       ++ cfg.extraPackages;
       environment =
         # The Nix daemon fetches no flakes. Its client does, and n3xd starts that.

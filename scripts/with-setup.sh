@@ -71,6 +71,7 @@ have "$qemu" || need "QEMU ($qemu)" "$qemu_package"
 have_kernel || need 'a Linux kernel in /boot' "$kernel_package"
 have_static_busybox || need 'a static busybox' busybox-static
 have restic || need 'restic' restic
+have rsync || need 'rsync' rsync
 have ssh-keygen || need 'OpenSSH' openssh-client
 # The guest's ssh server. Its directory is not on every PATH.
 have "${N3X_GUEST_DROPBEAR:-dropbear}" || [ -x /usr/sbin/dropbear ] || need 'dropbear' dropbear-bin
@@ -128,6 +129,7 @@ case " $* " in *' --suite machines '*)
 esac
 # Only the tests of the web page need a browser.
 if [ "${N3X_SETUP:-}" = hosts ]; then
+  have sqlite3 || need 'sqlite3' sqlite3
   have "${N3X_CHROMIUM:-chromium-headless-shell}" || have chromium || need 'Chromium' chromium-headless-shell
 fi
 # The servers of tests/e2e/restic and tests/e2e/power. With micromamba, a newer rclone comes below.
@@ -154,7 +156,6 @@ if { [ -n "$servers" ] || [ "${N3X_SETUP:-}" = bench ]; } && have apt-get; then
   done
 fi
 if [ "${N3X_SETUP:-}" = bench ]; then have iperf3 || need 'iperf3' iperf3; fi
-if [ "${N3X_SETUP:-}" = bench ]; then have rsync || need 'rsync' rsync; fi
 
 apt_install() {
   # shellcheck disable=SC2086 # a list of package names

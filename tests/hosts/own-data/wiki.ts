@@ -40,7 +40,8 @@ export function ctl(host: Host, line: string): Promise<string> {
   return sh(host, `n3xctl --timeout 3m ${line}`);
 }
 
-function filesOf(folder: string, target: string): Files {
+/** The files of a folder, as those of the folder `target` on a host. */
+export function filesOf(folder: string, target: string): Files {
   const entries = readdirSync(folder).map((name) => [
     join('.', target, name),
     readFileSync(join(folder, name), 'utf8'),
@@ -98,15 +99,20 @@ export async function pidOn(host: Host, name = 'wiki'): Promise<number> {
   return Number((await host.unit(`microvm@${name}`, ['MainPID']))['MainPID']);
 }
 
-/** Waits for the counts of the guest that runs on a host now, with or without n3x. Never returns those of an earlier process. */
-export function bootsOn(host: Host, name = 'wiki'): Promise<Boots> {
+/** The console of the guest that runs on a host now, with or without n3x. Never that of an earlier process. */
+export function consoleOn(host: Host, name = 'wiki'): Promise<string> {
   const script = `property() { systemctl show --value -p $1 microvm@${name}; }
     case $(readlink /proc/$(property MainPID)/fd/1) in
       socket:*) journalctl --all -o cat _SYSTEMD_INVOCATION_ID=$(property InvocationID) ;;
       */console.out) cat ${STATE_DIRECTORY}/${name}/console.log ;;
     esac`;
+  return sh(host, script);
+}
+
+/** Waits for the counts of the guest that runs on a host now. */
+export function bootsOn(host: Host, name = 'wiki'): Promise<Boots> {
   return until(`the guest on ${host.name} prints its counts`, STEP_MS, async () => {
-    const found = [...(await sh(host, script)).matchAll(/boots: image=(\d+) share=(\d+) version=(\d+)\./g)].at(-1);
+    const found = [...(await consoleOn(host, name)).matchAll(/boots: image=(\d+) share=(\d+) version=(\d+)\./g)].at(-1);
     return found && { image: Number(found[1]), share: Number(found[2]), version: Number(found[3]) };
   });
 }

@@ -177,7 +177,12 @@ export async function readArchive(
     const volume = manifest.volumes[position];
     const isInOrder =
       position > previousEnd.position || (position === previousEnd.position && offset >= previousEnd.offset);
-    if (volume === undefined || !isInOrder || data.length === 0 || offset + data.length > volume.sizeMib * MIB) {
+    if (
+      volume === undefined ||
+      !isInOrder ||
+      data.length === 0 ||
+      (volume.fsType !== 'folder' && offset + data.length > volume.sizeMib * MIB)
+    ) {
       throw damagedError(what, 'it contains a file that belongs to none of its volumes');
     }
     if ((await sha256(data)) !== hash)

@@ -4,6 +4,7 @@
  * called a step.
  */
 
+import { basename } from 'node:path';
 import type { BackupHeader } from '@n3x/core/api/backup-file';
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
@@ -42,6 +43,7 @@ const snapshotsSchema = z
       hostname: z.string().optional(),
       original: z.string().optional(),
       tags: z.array(z.string()).nullish(),
+      paths: z.array(z.string()).nullish(),
     }),
   )
   .nullable();
@@ -88,6 +90,53 @@ function statesIn(snapshots: SnapshotsRead['snapshots']): SavedState[] {
   });
 }
 
+type Listed = SnapshotsRead['snapshots'][number];
+
+/** The tag that connects a backup with the snapshots of its folders (folder-parts.ts). */
+function linkOf({ tags }: Listed, tag: 'part' | 'parts'): { key: string; number: number } | undefined {
+  const [key, number] =
+    tags
+      ?.find((one) => one.startsWith(`n3x-${tag}=`))
+      ?.split(/[=/]/)
+      .slice(1) ?? [];
+  return key === undefined ? undefined : { key, number: Number(number) };
+}
+
+/** The snapshots with the folders of these backups, each with the position of its volume and its path. */
+export async function partsOf(restic: Restic, backups: readonly string[]) {
+  const { snapshots } = await readAll(restic);
+  const owners = new Map(
+    snapshots.flatMap((one) => (backups.includes(one.id) ? [[linkOf(one, 'parts')?.key, one.id] as const] : [])),
+  );
+  return snapshots.flatMap((one) => {
+    const link = linkOf(one, 'part');
+    const backup = link && owners.get(link.key);
+    return link === undefined || backup === undefined
+      ? []
+      : { id: one.id, backup, position: link.number, path: `/${basename(one.paths?.[0] ?? '')}` };
+  });
+}
+
+/** Hides the parts of backups. A part without its backup counts as a step, and so does a backup that lacks a part. */
+function withoutParts(snapshots: readonly Listed[], isComplete: boolean): Listed[] {
+  const keys = new Set(snapshots.map((one) => linkOf(one, 'parts')?.key));
+  const positions = Map.groupBy(
+    snapshots.flatMap((one) => linkOf(one, 'part') ?? []),
+    ({ key }) => key,
+  );
+  const asStep = (one: Listed) => ({
+    ...one,
+    tags: [STEP_TAG, ...(one.tags ?? []).filter((tag) => tag !== COMPLETE_TAG)],
+  });
+  return snapshots.flatMap((one) => {
+    const [part, parts] = [linkOf(one, 'part'), linkOf(one, 'parts')];
+    if (part !== undefined) return keys.has(part.key) || !isComplete ? [] : asStep(one);
+    const isLacking =
+      parts !== undefined && new Set(positions.get(parts.key)?.map(({ number }) => number)).size < parts.number;
+    return isLacking && isComplete ? asStep(one) : one;
+  });
+}
+
 /** What one run of restic has read. */
 interface SnapshotsRead {
   readonly snapshots: NonNullable<z.infer<typeof snapshotsSchema>>;
@@ -117,11 +166,13 @@ export async function lastStep(
   { uid, cluster }: Manifest,
 ): Promise<{ readonly id: string; readonly number: number } | undefined> {
   const { snapshots } = await readSnapshots(restic, ['--tag', `n3x-uid=${uid},n3x-cluster=${cluster}`]);
-  const ofVm = snapshots.map(({ id, time, tags }) => {
-    const numberTag = (key: string) => Number(tags?.find((tag) => tag.startsWith(`n3x-${key}=`))?.split('=')[1]) || 1;
-    const isStep = tags?.includes(STEP_TAG) === true;
-    return { id, isStep, order: numberTag('order'), atMs: Date.parse(time), number: numberTag('number') };
-  });
+  const ofVm = snapshots
+    .filter((one) => linkOf(one, 'part') === undefined)
+    .map(({ id, time, tags }) => {
+      const numberTag = (key: string) => Number(tags?.find((tag) => tag.startsWith(`n3x-${key}=`))?.split('=')[1]) || 1;
+      const isStep = tags?.includes(STEP_TAG) === true;
+      return { id, isStep, order: numberTag('order'), atMs: Date.parse(time), number: numberTag('number') };
+    });
   // Sort by job, then by time. Within one backup, the steps come first, in their own order.
   const last = ofVm
     .sort((a, b) => a.order - b.order || a.atMs - b.atMs || Number(b.isStep) - Number(a.isStep) || a.number - b.number)
@@ -208,7 +259,7 @@ export async function listStored(restic: Restic): Promise<Listing> {
   const states = statesIn(snapshots);
   const templates = storedIn(restic, snapshots, TEMPLATE_TAG);
   return {
-    stored: storedIn(restic, snapshots, COMPLETE_TAG, STEP_TAG),
+    stored: storedIn(restic, withoutParts(snapshots, unread.length === 0), COMPLETE_TAG, STEP_TAG),
     ...(states.length > 0 && { states }),
     ...(templates.length > 0 && { templates }),
     ...(unread.length > 0 && { gap: unreadableText(restic, unread) }),

@@ -1,8 +1,9 @@
 /** Copies snapshots from one restic repository to another. A pack is one of restic's data files. */
+
 import { N3xError } from '@n3x/core/base/errors';
 import { shortId } from '@n3x/core/model/backup/vm-backups';
 import type { BackupActionOf, BackupResult } from '@n3x/core/ports/backups';
-import { listFor } from './catalog.ts';
+import { listFor, partsOf } from './catalog.ts';
 import { keepReserve } from './reserve.ts';
 import { type Restic, ResticError } from './restic.ts';
 import { copyEventIn, packsShareIn } from './restic-words.ts';
@@ -82,6 +83,8 @@ export async function copy(work: Work, { source, target, ids }: BackupActionOf<'
   const to = work.restic(target);
   if (ids.length === 0)
     return { listing: await listFor(work.loop().state, to), sourceListing: await listFor(work.loop().state, from) };
-  const failure = await copySnapshots(from, to, ids, (count) => work.reportShare(count / ids.length));
+  // The folders of a backup go first, so that the backup never appears without them.
+  const all = [...(await partsOf(from, ids)).map(({ id }) => id), ...ids];
+  const failure = await copySnapshots(from, to, all, (count) => work.reportShare(count / all.length));
   return { tried: { ids, failure }, listing: await listFor(work.loop().state, to) };
 }

@@ -3,12 +3,14 @@
  * data, named by its offset and SHA-256. Long runs of zeros are left out. A `position` is a volume's place in the
  * backup's list of volumes.
  */
+
 import { subtle } from 'node:crypto';
 import { z } from 'zod';
 import { ImageFile } from '../drivers/storage/copy/image-file.ts';
 import { endOf, intersect, span, union, without } from '../drivers/storage/copy/ranges.ts';
 import type { ByteRange } from '../drivers/storage/pools/pool-driver.ts';
 import type { PooledImage } from '../drivers/storage/pools/snapshot-images.ts';
+import { archiveOf } from './folder-archive.ts';
 
 /** Images are read in windows of this many bytes. No piece crosses the boundary of a window. */
 export const WINDOW_BYTES = 16 * 1_048_576;
@@ -106,6 +108,19 @@ export async function* piecesOf(
   position: number,
   count: (bytes: number) => void,
 ): AsyncGenerator<Piece, void> {
+  const named = async (offset: number, data: Buffer): Promise<Piece> => ({
+    name: `${folderOf(position)}/${String(offset).padStart(14, '0')}-${await sha256(data)}`,
+    data,
+  });
+  if (image.pooled.folder !== undefined) {
+    let offset = 0;
+    for await (const data of archiveOf(image.pooled.folder, WINDOW_BYTES)) {
+      count(data.length);
+      yield await named(offset, data);
+      offset += data.length;
+    }
+    return;
+  }
   await using file = await ImageFile.open(image.pooled, 'r');
   for (let start = 0; start < image.bytes; start += WINDOW_BYTES) {
     const ranges = intersect(span(start, Math.min(image.bytes, start + WINDOW_BYTES)), image.data);
@@ -116,9 +131,7 @@ export async function* piecesOf(
       count(range.length);
     }
     for (const { offset, length } of nonZeroRanges(window, MIN_GAP_BYTES)) {
-      const piece = window.subarray(offset, offset + length);
-      const name = `${folderOf(position)}/${String(start + offset).padStart(14, '0')}-${await sha256(piece)}`;
-      yield { name, data: piece };
+      yield await named(start + offset, window.subarray(offset, offset + length));
     }
   }
 }

@@ -1,15 +1,22 @@
 /** Restores volumes from a backup or an exported file, and verifies backups. */
+
 import { N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
 import type { Manifest } from '@n3x/core/model/backup/backup-job';
 import { copyMib } from '@n3x/core/model/mirror/mirror';
 import type { BackupActionOf, BackupResult, FilledVolume } from '@n3x/core/ports/backups';
 import { z } from 'zod';
+import { isVacant } from '../drivers/microvm/place-state.ts';
+import { syncFileSystem } from '../drivers/storage/folders/tools.ts';
 import { MIB } from '../drivers/storage/mirrors/engine.ts';
 import type { RawImage } from '../drivers/storage/mirrors/held-device.ts';
+import { pooledPath } from '../drivers/storage/volumes/site.ts';
+import { createFolder, measureFolder } from '../drivers/storage/volumes/volume-data.ts';
 import type { Filling } from '../drivers/storage/volumes/volume-store.ts';
 import { readArchive, type Sink } from './archive.ts';
 import { type ByteAddress, readBackup } from './download.ts';
+import { FolderUnpacker } from './folder-archive.ts';
+import { readFolder, restoreFolder } from './folder-parts.ts';
 import { writeIntoImages } from './image-writer.ts';
 import { checkRepository, checkSlice } from './repository.ts';
 import type { Restic } from './restic.ts';
@@ -45,6 +52,45 @@ async function withEstimate(work: Work, restic: Restic, id: string, read: () => 
  */
 type RestoreTarget = RawImage & Partial<Filling>;
 
+/** The directory of a new folder volume, which has no files yet. */
+interface FolderTarget {
+  readonly position: number;
+  readonly volume: FilledVolume;
+  readonly directory: string;
+}
+
+/** Whether the files of a volume stay in the backup, because others use its folder. */
+async function staysEmpty({ declared }: FilledVolume, isTest: boolean): Promise<boolean> {
+  return declared?.isShared === true && (isTest || (declared.path.startsWith('/') && !(await isVacant(declared.path))));
+}
+
+/** Runs `write` with the folders that need their files. They count as restored only after it has resolved. */
+function withFolders(
+  work: Work,
+  volumes: readonly FilledVolume[],
+  isTest: boolean,
+  write: (folders: readonly FolderTarget[]) => Promise<void>,
+  position = 0,
+): Promise<void> {
+  const volume = volumes[position];
+  if (volume === undefined) return write([]);
+  const next = (...own: FolderTarget[]) =>
+    withFolders(work, volumes, isTest, (others) => write([...own, ...others]), position + 1);
+  if (volume.fsType !== 'folder') return next();
+  const fill = async (): Promise<void> => {
+    if ((await work.store.find(volume)) !== undefined) return await next();
+    await work.store.make(volume, async (_, directory) => {
+      const isEmpty = await staysEmpty(volume, isTest);
+      if (!isEmpty)
+        await work.store.requireRoomForFiles(volume.pool, `the folder ${volume.name}`, volume.sizeMib * MIB);
+      await (isEmpty ? createFolder(directory).then(() => next()) : next({ position, volume, directory }));
+      await syncFileSystem(directory);
+      return await measureFolder(directory, pooledPath(directory, true));
+    });
+  };
+  return fill();
+}
+
 /**
  * Opens the images of all volumes and passes them to `write`, with undefined for a volume that is already restored. The volumes
  * count as restored only after `write` has resolved.
@@ -59,6 +105,7 @@ function withRestoreTargets(
   const openOthers = (image: RestoreTarget | undefined) =>
     withRestoreTargets(work, others, source, (images) => write([image, ...images]));
   const { mirror, origin, pool, sizeMib } = volume;
+  if (volume.fsType === 'folder') return openOthers(undefined);
   if (mirror === undefined)
     return work.store.fill(volume, source, (image) => openOthers(image && { ...image, bytes: sizeMib * MIB }));
   // A mirror without `origin` has its data already.
@@ -99,7 +146,11 @@ async function fillVolumes(
   const begin = (manifest: Manifest): void => {
     saved = manifest.volumes;
     const sizes = volumes.map(copyMib);
-    const fits = saved.every(({ sizeMib }, at) => sizeMib <= (sizes[at] ?? 0));
+    const fits = saved.every(({ sizeMib, fsType }, at) =>
+      fsType === 'folder'
+        ? volumes[at]?.fsType === fsType
+        : sizeMib <= (sizes[at] ?? 0) && volumes[at]?.fsType !== 'folder',
+    );
     if (fits && saved.length === volumes.length) return;
     throw new N3xError('N3X_INVALID', 'the saved volumes do not match those of the VM in number or size');
   };
@@ -125,17 +176,43 @@ async function fillVolumes(
 }
 
 /** Creates volumes from a backup. */
-export function restore(work: Work, { target, backup, volumes }: BackupActionOf<'restore'>): Promise<void> {
+export function restore(work: Work, { target, backup, volumes, isTest }: BackupActionOf<'restore'>): Promise<void> {
   const restic = work.restic(target);
+  // The images come first, because a second attempt keeps what they have got.
   return withEstimate(work, restic, backup, () =>
-    fillVolumes(work, volumes, backup, (sink, from) => readBackup(restic, backup, sink, from)),
+    withFolders(work, volumes, isTest === true, (folders) =>
+      fillVolumes(work, volumes, backup, async (sink, from) => {
+        await readBackup(restic, backup, sink, from);
+        for (const { position, volume, directory } of folders) {
+          await restoreFolder(restic, backup, position, { pool: work.store.pool(volume.pool), directory });
+          work.count(volume.sizeMib * MIB);
+        }
+      }),
+    ),
   );
 }
 
 /** Creates volumes from the client's file. */
 export async function receiveFile(work: Work, { volumes }: BackupActionOf<'import'>): Promise<void> {
   const client = await work.client();
-  await fillVolumes(work, volumes, undefined, (sink) => readArchive(client, 'the file', sink));
+  await withFolders(work, volumes, false, async (folders) => {
+    await using held = new AsyncDisposableStack();
+    const unpackers = new Map<number, { readonly unpacker: FolderUnpacker; readonly volume: FilledVolume }>();
+    for (const { position, volume, directory } of folders)
+      unpackers.set(position, { volume, unpacker: held.use(new FolderUnpacker(await createFolder(directory))) });
+    await fillVolumes(work, volumes, undefined, async (sink) => {
+      const piece: Sink['piece'] = async (position, offset, data) => {
+        const { volume, unpacker } = unpackers.get(position) ?? {};
+        // The file's own word on the size of a folder proves nothing.
+        if (volume !== undefined)
+          await work.store.requireRoomForFiles(volume.pool, `the folder ${volume.name}`, data.length);
+        await unpacker?.write(data);
+        await sink.piece(position, offset, data);
+      };
+      await readArchive(client, 'the file', { ...sink, piece });
+      for (const { unpacker } of unpackers.values()) await unpacker.finish();
+    });
+  });
 }
 
 /**
@@ -155,9 +232,13 @@ export async function verify(
   if (after === 'none') return { slices: { done: 1, total: 2 } };
   if (backup === undefined) return {};
   work.count(from?.bytes ?? 0);
+  let saved: Manifest['volumes'] = [];
   const sink: Sink = {
+    begin: (manifest) => void (saved = manifest.volumes),
     piece: (position, offset, { length }) => work.count(length, { position, offset: offset + length }),
   };
   await withEstimate(work, restic, backup, () => readBackup(restic, backup, sink, from));
+  for (const [position, { fsType }] of saved.entries())
+    if (fsType === 'folder') await readFolder(restic, backup, position, work.count);
   return {};
 }

@@ -2,10 +2,11 @@
  * Checks and prunes a whole restic repository. A pack is one of restic's data files. To forget a snapshot deletes it,
  * and a prune then frees the data that nothing refers to.
  */
+
 import { N3xError } from '@n3x/core/base/errors';
 import type { Slices } from '@n3x/core/model/backup/backup-target';
 import { shortId } from '@n3x/core/model/backup/vm-backups';
-import { listStored } from './catalog.ts';
+import { listStored, partsOf } from './catalog.ts';
 import { keepReserve, releaseReserve } from './reserve.ts';
 import type { Restic } from './restic.ts';
 import { hasProblem, ResticError } from './restic-error.ts';
@@ -159,17 +160,18 @@ export async function isAppendOnly(restic: Restic): Promise<boolean> {
 }
 
 /**
- * Deletes these snapshots, if any, and then all data that nothing refers to. It works on a full target too. On an
+ * Deletes these snapshots with their folders, and then all data that nothing refers to. It works on a full target too. On an
  * append-only server it writes nothing, and rejects if `ids` includes a complete backup.
  */
-export async function forget(restic: Restic, ids: readonly string[]): Promise<void> {
+export async function forget(restic: Restic, backups: readonly string[]): Promise<void> {
   if (await isAppendOnly(restic)) {
     const complete = (await listStored(restic)).stored.flatMap(({ id, isWhole }) =>
-      isWhole && ids.includes(id) ? id : [],
+      isWhole && backups.includes(id) ? id : [],
     );
     if (complete.length > 0) throw notDeletedError(restic, complete, 'its server is append-only');
     return;
   }
+  const ids = [...backups, ...(backups.length === 0 ? [] : await partsOf(restic, backups)).map(({ id }) => id)];
   const isForgotten = await succeedsUnlessFull(forgetSnapshots(restic, ids));
   if (!isForgotten || !(await succeedsUnlessFull(prune(restic, true))))
     await forgetWhenFull(restic, isForgotten ? [] : ids);

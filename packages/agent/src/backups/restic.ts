@@ -41,6 +41,10 @@ export class Restic {
     this.#signal = signal;
   }
 
+  get isAborted(): boolean {
+    return this.#signal.aborted;
+  }
+
   /** Returns a handle to the same repository, whose runs are also aborted by `signal`. */
   until(signal: AbortSignal): Restic {
     return new Restic(this.target, this.host, AbortSignal.any([this.#signal, signal]));

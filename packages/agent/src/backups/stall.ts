@@ -61,7 +61,7 @@ export class Stall {
 
   /** Notes printed counters, such as `[0:10] 12.00%  12 / 100 files deleted`. A change in them counts as progress. */
   noteCounters(text: string): void {
-    const counters = text.replace(/^\s*\[[\d:]+\]/gm, '');
+    const counters = text.replace(/^\s*\[[\d:]+\]|"seconds_\w+":\d+/gm, '');
     if (counters !== this.#counters) this.resetTimer();
     this.#counters = counters;
   }

@@ -9,6 +9,7 @@
 
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { parseJson } from '@n3x/core/base/json';
+import type { Manifest } from '@n3x/core/model/backup/backup-job';
 import type { BackupFacts } from '@n3x/core/ports/backups';
 import { z } from 'zod';
 import type { RunResult } from '../base/exec.ts';
@@ -44,6 +45,8 @@ export interface Upload extends Source {
   readonly facts: BackupFacts;
   /** The tag of the final snapshot. Default: the tag of a VM's backup. */
   readonly tag?: string;
+  /** Resolves to further tags of the final snapshot, when that may be made. */
+  readonly finalTags?: () => Promise<readonly string[]>;
   /** A path whose base name becomes the prefix of this backup's staging folders. */
   readonly stage: string;
   /** Runs before the first write, when the repository is known to exist. */
@@ -80,7 +83,7 @@ async function canMount(restic: Restic): Promise<boolean> {
  * Returns the environment variables for `restic backup`. It first asks for restic's features, because restic refuses an
  * unknown one.
  */
-async function variablesFor(restic: Restic): Promise<string[]> {
+export async function variablesFor(restic: Restic): Promise<string[]> {
   const features = await restic.run(['features', '--no-lock']).catch((error: unknown) => {
     if (error instanceof ResticError) return undefined;
     throw error;
@@ -88,6 +91,33 @@ async function variablesFor(restic: Restic): Promise<string[]> {
   // restic records this path, and users group snapshots by it. A mount without a mount point has no other stable path.
   const path = 'PWD=/proc/self/cwd';
   return features?.stdout.includes(NO_DEVICE_IDS) ? [path, `RESTIC_FEATURES=${NO_DEVICE_IDS}`] : [path];
+}
+
+/** The arguments that all runs of a backup have. */
+export function backupArguments(manifest: Manifest, facts: BackupFacts, tags: readonly string[]): string[] {
+  return [
+    ...['backup', '--json', '--host', facts.cluster],
+    ...['--time', new Date(manifest.atMs).toISOString().slice(0, 19).replace('T', ' ')],
+    ...['--tag', [...tags, ...tagsOf(manifest, facts)].join(',')],
+  ];
+}
+
+/**
+ * Returns the options that run restic in `path`. `env -C` changes the directory, because Node would wait for that in
+ * its main thread, which must answer the kernel meanwhile.
+ */
+export function runIn(path: string, variables: readonly string[]): ResticRun {
+  return { prefix: ['env', '-C', path, ...variables], alsoFine: EXIT_INCOMPLETE };
+}
+
+/** The summary in the output of `restic backup`. */
+export function summaryIn(stdout: string): z.infer<typeof summarySchema> {
+  const summary = stdout
+    .split('\n')
+    .flatMap((line) => summarySchema.safeParse(parseJson(line)).data ?? [])
+    .at(-1);
+  if (summary === undefined) throw new N3xError('N3X_DRIVER', 'restic did not report the id of its snapshot');
+  return summary;
 }
 
 /** The runs of one backup. */
@@ -118,7 +148,11 @@ class Uploader {
         newBytes,
         stagedBytes: this.#isStaged ? await stageBytes() : undefined,
       });
-      const made = await this.#store(tree, isWhole ? [tag] : stepTags(++this.#lastStepNumber), parentId);
+      const made = await this.#store(
+        tree,
+        isWhole ? [tag, ...((await this.#upload.finalTags?.()) ?? [])] : stepTags(++this.#lastStepNumber),
+        parentId,
+      );
       parentId = made.snapshot_id;
       this.#addedBytes += made.data_added;
       pace = { ms: performance.now() - fromMs, readBytes: leftBytes - plan.leftBytes, addedBytes: made.data_added };
@@ -138,39 +172,28 @@ class Uploader {
   async #store(tree: FileTree, tags: readonly string[], parentId: string | undefined) {
     const { restic, stage, manifest, facts } = this.#upload;
     const args = [
-      ...['backup', '--json', '--quiet', '--ignore-inode', '--ignore-ctime', '--host', facts.cluster],
+      ...backupArguments(manifest, facts, tags),
+      ...['--quiet', '--ignore-inode', '--ignore-ctime'],
       // This removes the cache of a target that has not been used for 30 days.
       '--cleanup-cache',
-      ...['--time', new Date(manifest.atMs).toISOString().slice(0, 19).replace('T', ' ')],
-      ...['--tag', [...tags, ...tagsOf(manifest, facts)].join(',')],
       ...(parentId === undefined ? ['--force', '.'] : ['--parent', parentId, '.']),
     ];
     const { code, stdout } = this.#isStaged
-      ? await withStage(tree, stage, (path) => restic.run(args, this.#runIn(path)))
+      ? await withStage(tree, stage, (path) => restic.run(args, runIn(path, this.#variables)))
       : await this.#runMounted(tree, args);
-    const summary = stdout
-      .split('\n')
-      .flatMap((line) => summarySchema.safeParse(parseJson(line)).data ?? [])
-      .at(-1);
-    if (summary === undefined) throw new N3xError('N3X_DRIVER', 'restic did not report the id of its snapshot');
+    const summary = summaryIn(stdout);
     if (code !== EXIT_INCOMPLETE && summary.files_unmodified === tree.knownFiles) return summary;
     await restic.run(['forget', summary.snapshot_id]);
     throw new ParentLost(restic.target.name);
-  }
-
-  /**
-   * Returns the options that run restic in `path`. `env -C` changes the directory, because Node would wait for that in
-   * its main thread, which must answer the kernel meanwhile.
-   */
-  #runIn(path: string): ResticRun {
-    return { prefix: ['env', '-C', path, ...this.#variables], alsoFine: EXIT_INCOMPLETE };
   }
 
   async #runMounted(tree: FileTree, args: readonly string[]): Promise<RunResult> {
     const { restic } = this.#upload;
     await using mount = await TreeMount.of(tree, restic);
     try {
-      return await restic.until(mount.failure).run(args, { ...this.#runIn(mount.path), onKilled: () => mount.close() });
+      return await restic
+        .until(mount.failure)
+        .run(args, { ...runIn(mount.path, this.#variables), onKilled: () => mount.close() });
     } catch (error) {
       if (!hasProblem(error, 'silent') || !mount.isLoading) throw error;
       throw new N3xError('N3X_DRIVER', `a pool of host ${restic.host.name} does not answer: check its disks`);

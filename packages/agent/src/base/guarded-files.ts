@@ -65,8 +65,7 @@ export async function makeReadOnlyFor(path: string, owner: Owner | undefined): P
   if (found === undefined) return;
   const isOwner = found.uid === owner.uid;
   if (!isOwner && (found.gid !== owner.gid || (found.mode & 0o020) === 0)) return;
-  // The group may read and enter (0o050), and only the owner may write. The mode omits the setgid bit, which
-  // `RestrictSUIDSGID` in n3xd's unit refuses even where it is already set.
+  // The group may read and enter (0o050), and only the owner may write.
   const mode = (found.mode & 0o1777 & ~GROUP_OR_OTHERS_WRITE) | 0o050;
   // Set the mode before `chown`, so that a crash locks no VM out. Set it again afterwards, because the former owner may
   // have changed it in between.

@@ -76,6 +76,24 @@ export async function mountOf(path: string): Promise<Mount | undefined> {
 }
 
 /**
+ * Returns the path of a directory in the mount that shows the most of its file system. Files cannot be renamed between
+ * two mounts, and impermanence gives each of its folders one.
+ */
+export async function throughWidestMount(directory: string): Promise<string> {
+  const real = await realpath(directory);
+  const mounts = await listMounts();
+  const containing = containingMount(mounts, real);
+  if (containing === undefined || containing.root === '/') return real;
+  const inside = join(containing.root, relative(containing.point, real));
+  const wider = mounts.filter(({ device, root }) => device === containing.device && isBelow(inside, root));
+  for (const mount of wider.sort((a, b) => a.root.length - b.root.length)) {
+    const path = join(mount.point, relative(mount.root, inside));
+    if (containingMount(mounts, path) === mount && !mount.options.includes('ro')) return path;
+  }
+  return real;
+}
+
+/**
  * Finds a bind mount elsewhere that shows `path`, or a part of it. Such a mount would keep showing the old files after
  * they have been replaced.
  */

@@ -2,9 +2,10 @@
  * Clears a directory that others write to as well. n3x deletes its own files there, and sets the rest aside by renaming
  * it to `.OWNER@DATE-TIME.kept`. Mounted file systems stay where they are. Nothing is copied, and no file is written.
  */
+
 import { basename, dirname, join, relative } from 'node:path';
 import { syncDirectory } from './atomic-file.ts';
-import { chmod, lchown, lstat, mkdir, openTree, rename, rm, rmdir } from './disk.ts';
+import { chmod, lchown, lstat, mkdir, openTree, readlink, rename, rm, rmdir, symlink } from './disk.ts';
 import { exists, namesIn, unlessMissing } from './files.ts';
 import { discard, trustedEntry } from './guarded-files.ts';
 import { mountPointsIn } from './mounts.ts';
@@ -38,6 +39,8 @@ export interface SetAside {
   readonly owner: string;
   readonly time: string;
   readonly path: string;
+  /** For data that stays on another file system: the link by which it is found. */
+  readonly link?: string;
 }
 
 /** Whether a tree has nothing but directories and entries that pass the test. */
@@ -94,7 +97,7 @@ async function deleteOwn(directory: TreeEntry, { isOwn, records, discard: givenU
 }
 
 /** Returns a free name to set data aside under. If the name is taken, its time advances by a second. */
-async function unusedPath(directory: string, owner: string): Promise<string> {
+export async function unusedPath(directory: string, owner: string): Promise<string> {
   for (let atMs = Date.now(); ; atMs += 1000) {
     const time = new Date(atMs).toISOString().slice(0, 19).replace(/[-:]/g, '').replace('T', '-');
     const path = join(directory, `.${owner.replace(/[^\w.-]/g, '_').slice(0, 100)}@${time}.kept`);
@@ -156,6 +159,22 @@ export async function setEntryAside(directory: string, entry: string, owner: str
     throw error;
   }
   await syncDirectory(dirname(join(kept, entry)));
+}
+
+/** Sets a path aside as `name`, in the directory `beside`. A link in `listedIn` leads to it, because nobody searches elsewhere. */
+export async function setAsideInPlace(
+  path: string,
+  owner: string,
+  listedIn: string,
+  beside: string,
+  name = basename(path),
+): Promise<void> {
+  const kept = await unusedPath(beside, owner);
+  await mkdir(kept, 0o700);
+  if (beside !== listedIn) await symlink(kept, await unusedPath(listedIn, owner));
+  await syncDirectory(listedIn);
+  await rename(path, join(kept, name));
+  for (const directory of [kept, beside]) await syncDirectory(directory);
 }
 
 async function deleteRecords(path: string, { records }: ClearOptions): Promise<void> {
@@ -223,7 +242,10 @@ export async function setAsideIn(directory: string): Promise<SetAside[]> {
   for (const entry of [...entries].filter((one) => !one.startsWith('.'))) {
     for (const file of await namesIn(join(directory, entry))) {
       const one = asSetAside(join(directory, entry, file));
-      if (one !== undefined && (await trustedEntry(one.path)) !== undefined) found.push(one);
+      if (one === undefined || (await trustedEntry(one.path)) === undefined) continue;
+      const target = (await unlessMissing(readlink(one.path), 'EINVAL')) ?? '';
+      if (asSetAside(target)?.owner !== one.owner) found.push(one);
+      else if (await exists(target)) found.push({ ...one, path: target, link: one.path });
     }
   }
   return found;

@@ -8,6 +8,7 @@ import type { DriverVm } from '@n3x/core/ports/driver';
 import type { HostAdoption } from '../api/calls/backend.ts';
 import { DriverFailure } from '../base/failure.ts';
 import { measurePlaces } from '../drivers/storage/declared/measure.ts';
+import type { Pool } from '../drivers/storage/pools/pool.ts';
 import { type Adoptable, type FoundVm, whyNotAdoptable } from '../drivers/vm/adoption.ts';
 import type { MicrovmDriver } from '../drivers/vm/microvm-driver.ts';
 import type { Orphan } from '../drivers/vm/orphans.ts';
@@ -16,7 +17,7 @@ import type { NixCallContext } from '../nix/nix-calls.ts';
 type Unmanaged = Exclude<FoundVm, { kind: 'managed' }>;
 
 /** The operations of `driver` for the API. */
-export function hostAdoption(driver: MicrovmDriver): HostAdoption {
+export function hostAdoption(driver: MicrovmDriver, pools: readonly Pool[]): HostAdoption {
   return {
     found: () =>
       withApiErrors(async () => {
@@ -51,7 +52,7 @@ export function hostAdoption(driver: MicrovmDriver): HostAdoption {
     },
     adopt: (vm, examined, nix) =>
       withApiErrors(async () => driver.adopt(vm, examined ?? (await examineAgain(driver, vm, nix)))),
-    measure: (name, places, signal) => withApiErrors(() => measurePlaces(driver.vmHost.layout, name, places, signal)),
+    measure: (name, places) => withApiErrors(() => measurePlaces(driver.layout, pools, name, places)),
     release: (name, uid) => withApiErrors(() => driver.release(name, uid)),
   };
 }

@@ -333,7 +333,7 @@ export class DaemonBackend implements ApiBackend {
   }
 
   get adoption(): HostAdoption {
-    return hostAdoption(this.#daemon.driver);
+    return hostAdoption(this.#daemon.driver, this.#daemon.config.pools);
   }
 
   async tunnel(hostId: number): Promise<Duplex> {

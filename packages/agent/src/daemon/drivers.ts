@@ -107,7 +107,8 @@ export async function createDrivers(
   });
   const volumes: VolumeDriver = new VolumeDriver({
     guests: () => driver.guests,
-    vmHost: () => driver.vmHost,
+    layout: () => driver.layout,
+    onAdopted: () => driver.volumesChanged(),
     pools,
     mirrors,
     hostName: config.name,
@@ -150,7 +151,6 @@ export async function createDrivers(
   const snapshots = new SnapshotDriver({
     volumes: volumes.store,
     snapshots: volumes.snapshots,
-    vmHost: driver.vmHost,
     guests: driver.guests,
     mirrors: mirrors.data,
     journal,

@@ -16,7 +16,7 @@ import { projectOf } from '@n3x/core/model/vm/vm-name';
 
 /** A schedule with its VMs, and its next time after the wall clock `nowMs`. */
 export function scheduleView(state: ClusterState, schedule: BackupSchedule, nowMs: number): ScheduleView {
-  const vms = [...vmsOfProject(state, projectOf(schedule.name))].filter((vm) => selects(schedule, vm));
+  const vms = [...vmsOfProject(state, projectOf(schedule.name))].filter((vm) => selects(state, schedule, vm));
   // `agingIndex` is internal to retention.
   const { agingIndex: _, ...shown } = schedule;
   return {

@@ -6,21 +6,43 @@
 import type { Gap } from '@n3x/core/api/gap-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { dataGaps } from '@n3x/core/gaps/data';
+import { inForce } from '@n3x/core/machine/in-force';
 import { newestReplica } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
-import { volumeObstacle } from '@n3x/core/model/volume/data-place-text';
+import { ownPlaces, refusalOf, volumeObstacle } from '@n3x/core/model/volume/data-place-text';
 import { declaredVolumes, placesOf, serves, storageOf, unusedVolumes } from '@n3x/core/model/volume/vm-data';
 import type { VmVolume } from '@n3x/core/model/volume/volume';
 
 const TITLES = { image: 'Image', share: 'Share', other: 'Device' } as const;
 
-function volumeText(state: ClusterState, vm: Vm, { name, uid, sizeMib, pool }: VmVolume): string {
+/** Says how a folder is copied at one moment, and what that costs in space. */
+function wayText({ way, sizeMib, pool }: VmVolume): string {
+  if (way === undefined) return '';
+  if (way === 'copy')
+    return `; its copies keep a second tree of ${formatSizeMib(sizeMib)} in the pool ${pool}, and pause the guest for the last changes`;
+  if (way === 'reflinks')
+    return `; its copies keep a tree of reflinks in the pool ${pool}, which takes the space of its changes and small files`;
+  return `; its copies read a ${way === 'zfs' ? 'ZFS' : way} snapshot, which takes the space of the changes meanwhile`;
+}
+
+/** Says why a place has no data to keep. */
+function noDataText({ role, readOnly }: DataPlace): string {
+  if (role === 'journal') return 'a journal: it stays on the host where it was written';
+  if (role === 'secrets' || role === 'store')
+    return `${role === 'store' ? 'the Nix store' : 'secrets'}: each host provides its own`;
+  return `no data: it is ${readOnly === true ? 'read-only' : 'deleted at each start'}`;
+}
+
+function volumeText(state: ClusterState, vm: Vm, volume: VmVolume): string {
+  const { name, uid, sizeMib, pool, declared } = volume;
+  if (declared?.isShared)
+    return `volume ${name} (${uid}); others use it too, so only backups have it, and it keeps the VM on its host`;
   const replicaHosts = newestReplica(state, vm)?.hosts.map((host) => host.name);
   const copies = replicaHosts === undefined ? 'has no replica' : `has a replica on ${replicaHosts.join(', ')}`;
-  return `volume ${name} (${uid}, ${formatSizeMib(sizeMib)}, pool ${pool}); is included in moves, snapshots and backups, and ${copies}`;
+  return `volume ${name} (${uid}, ${formatSizeMib(sizeMib)}, pool ${pool}); is included in moves, snapshots and backups, and ${copies}${wayText(volume)}`;
 }
 
 /** Says how the data in a place is protected, or why it is not. */
@@ -30,9 +52,11 @@ function protectionText(state: ClusterState, vm: Vm, place: DataPlace): string {
   // the other hosts too (`shared`), or has no data (`none`).
   const keeping = storageOf(vm, place);
   if (volume !== undefined) return keeping === 'volume' ? volumeText(state, vm, volume) : 'is being transferred';
-  if (keeping === 'none') return `no data: it is ${place.readOnly === true ? 'read-only' : 'deleted at each start'}`;
+  if (keeping === 'none') return noDataText(place);
   if (keeping === 'shared') return 'on shared storage, and in no snapshot or backup';
   if (vm.spec.disposable === true) return 'disposable: the guest starts without it on another host';
+  if (inForce(state, 9) && ownPlaces(vm).includes(place) && refusalOf(vm, place) === undefined)
+    return `only on ${vm.home?.host ?? 'its host'} so far; a backup, a snapshot or --max-loss makes it a volume where it lies`;
   const obstacle = place.type === 'unknown' ? 'is unknown' : volumeObstacle(place, placesOf(vm));
   const why = obstacle === undefined ? '' : `, because it ${obstacle}`;
   return `only on ${vm.home?.host ?? 'its host'}, with no backup, move or failover${why}`;

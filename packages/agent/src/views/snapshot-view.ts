@@ -1,4 +1,5 @@
 /** Snapshots, replicas and replaced volumes in the form for clients. */
+
 import type { ReplacedView, ReplicasView, vmDataFields } from '@n3x/core/api/replica-schemas';
 import type { HostView, VmView } from '@n3x/core/api/schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
@@ -10,7 +11,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isPending, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
-import { createdIndexOf, type StoredVolume } from '@n3x/core/model/volume/volume';
+import { createdIndexOf, holdsFiles, type StoredVolume } from '@n3x/core/model/volume/volume';
 import { copiesFields } from './warning-view.ts';
 
 /** Lists the hosts that are taking, hold (`whole`), have lost or are copying the snapshot. */
@@ -131,7 +132,7 @@ export function replacedView(state: ClusterState, volume: StoredVolume): Replace
     afterMs,
     ...(untilMs !== undefined && { untilMs }),
     ...(successor && { successor }),
-    ...(fsType === 'share' && { isShare: true }),
+    ...(holdsFiles(fsType) && { isShare: true }),
   };
 }
 

@@ -5,7 +5,6 @@ import { attributeSchema, flakeRefSchema, nameSchema } from '../model/names.ts';
 import { failoverSchema } from '../model/vm/vm.ts';
 import { vmNameSchema } from '../model/vm/vm-name.ts';
 import { PLACES_MAX, placePathSchema } from '../model/volume/data-place.ts';
-import { volumeSizeSchema } from '../model/volume/volume.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeQuerySchema, vmChangeResponseSchema } from './schemas.ts';
@@ -190,16 +189,19 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
     tag: 'vms',
     summary: 'Turn the images and shares of a VM into volumes',
     description:
-      "Takes over what the guest's own configuration keeps in the VM's directory, or only `paths`. The host stops the guest " +
-      'for that, and starts it again. The VM has `volumeTransfer` meanwhile, and `transferFailure` if its data stays as it was.',
+      "Takes over the guest's own images and folders where they lie, or only `paths`. The host restarts the guest only to copy " +
+      'an image into another `pool`. The VM has `volumeTransfer` meanwhile, and `transferFailure` if its data stays as it was.',
     access: { action: 'write', resource: 'vm', verb: 'update' },
     params: z.strictObject({ name: vmNameSchema }),
     body: z.strictObject({
       /** Paths on the host, or mount points in the guest. */
       paths: z.array(placePathSchema).min(1).max(PLACES_MAX).optional(),
       pool: nameSchema.optional(),
-      /** The size of each share's volume. */
-      shareMib: volumeSizeSchema.optional(),
+      /**
+       * `shared`: the host or another guest also uses these folders, so they keep the VM on its host. `exclusive`: they move
+       * with the VM. Default: only a folder that may be the host's is shared.
+       */
+      use: z.enum(['shared', 'exclusive']).optional(),
     }),
     answer: { type: 'json', schema: vmChangeResponseSchema },
     errors: [...CHANGE, ...HOST_ERRORS, 'N3X_VERSION'],

@@ -26,7 +26,7 @@ import {
   withVolumeSpecs,
 } from '../model/vm/vm.ts';
 import { declaredVolumes } from '../model/volume/vm-data.ts';
-import { DEFAULT_POOL } from '../model/volume/volume.ts';
+import { DEFAULT_POOL, holdsFiles } from '../model/volume/volume.ts';
 
 type DeclaredVm = Extract<Declaration, { kind: 'vm' }>;
 
@@ -42,7 +42,7 @@ const RESET_PROTECTION = {
 /** Returns a spec's volume entry with the volume's current size, file system and pool, and without `from`. */
 function withCurrentValues(vm: Vm, volume: Volume): Volume {
   const actual = vmVolumes(vm).find(({ name }) => name === volume.name);
-  if (actual === undefined || actual.fsType === 'share') return volume;
+  if (actual === undefined || holdsFiles(actual.fsType)) return volume;
   const { from: _from, ...rest } = volume;
   const { sizeMib, fsType, pool } = actual;
   return { ...rest, sizeMib, fsType, ...(pool !== (volume.pool ?? DEFAULT_POOL) && { pool }) };

@@ -63,7 +63,7 @@ function planOverdue(state: ClusterState, wallMs: number): Decision[] {
   const decisions: Decision[] = [];
   for (const schedule of state.table('backupschedule').all()) {
     for (const vm of vmsOfProject(state, projectOf(schedule.name))) {
-      if (!isNewlyOverdue(schedule, vm, wallMs)) continue;
+      if (!isNewlyOverdue(state, schedule, vm, wallMs)) continue;
       const command = { type: 'backupOverdue', name: vm.name, schedule: schedule.name } as const;
       if (decisions.push(commandDecision(`backupOverdue/${vm.name}/${schedule.name}`, command)) >= OVERDUE_MAX)
         return decisions;

@@ -6,7 +6,7 @@ import { misfits } from '../machine/placement/fit.ts';
 import { hostOf } from '../machine/rollout/guard.ts';
 import { replicaHostProblem } from '../machine/snapshot/failover.ts';
 import { dataHostId, fullSinceMs, type ReplicaPlan, replicaRounds } from '../machine/snapshot/replicas.ts';
-import { poolProblem } from '../machine/snapshot/request.ts';
+import { replicaPoolProblem } from '../machine/snapshot/request.ts';
 import { vmSlot } from '../machine/state/indexes.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { clip } from '../machine/state/transaction.ts';
@@ -106,7 +106,7 @@ export function chooseReplicaHosts(
   const keptHosts = current.filter(
     (host) => shouldKeepHost(state, vm, host, wallMs) && replicaHostProblem(state, vm, host) === undefined,
   );
-  const poolProblems = vmVolumes(vm).map((volume) => poolProblem(state, volume, vm.power === 'running'));
+  const poolProblems = vmVolumes(vm).map((volume) => replicaPoolProblem(state, vm, volume, vm.power === 'running'));
   const firstProblem = poolProblems.find(Boolean);
   const needsSearch = keptHosts.length < count && dataHost !== undefined && firstProblem === undefined;
   const isFull = ({ id }: Host): boolean => fullSinceMs(state, vm, id) !== undefined;

@@ -76,7 +76,9 @@ function isRoundDue(state: ClusterState, vm: Vm, last: Snapshot | undefined, eve
     volumes.map(({ uid, pool }) => `${pool}/${uid}`).join();
   if (volumesKey(last.parts) !== volumesKey(vmVolumes(vm))) return true;
   if (last.holders.some(({ hostId, isView }) => isView && hostId !== dataHostId(vm))) return true;
-  if (isUnchangedSince(vm, last) && holds(last, dataHostId(vm) ?? 0)) return false;
+  // A view cannot be sent again, so a host that lacks it needs a new round.
+  const isEverywhere = vm.replication?.hostIds.every((hostId) => holds(last, hostId)) === true;
+  if (isUnchangedSince(vm, last) && (isEverywhere || holds(last, dataHostId(vm) ?? 0))) return false;
   return hasIntervalPassed(last, everySeconds, wallMs);
 }
 
@@ -93,7 +95,9 @@ function planReplicas(state: ClusterState, vm: Vm, wallMs: number, effort: Effor
   }
   if (plan === undefined || chosen?.hostIds.some((id) => state.host(id)?.reachable === true) !== true) return [];
   const [last] = snapshotsOf(state, first, 'replica');
-  const isDue = isRoundDue(state, vm, last, plan.everySeconds, wallMs) && snapshotProblem(state, { vm }) === undefined;
+  const isDue =
+    isRoundDue(state, vm, last, plan.everySeconds, wallMs) &&
+    snapshotProblem(state, { vm, purpose: 'replica' }) === undefined;
   return isDue ? [requestSnapshot('replica', first.uid, last)] : [];
 }
 

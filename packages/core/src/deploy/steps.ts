@@ -2,6 +2,7 @@
  * Decides what a deploy does next for one object. Each object has its own requests, so that one that is refused holds
  * up no other.
  */
+
 import type { Declaration } from '../api/collection-routes.ts';
 import type { HandOver, HostGuest } from '../api/deploy-routes.ts';
 import { presentDeclaration, volumeChanges } from '../collection/described.ts';
@@ -23,7 +24,7 @@ import type { Host } from '../model/host/host.ts';
 import { wantedSpec, withFieldsOf } from '../model/pending/pending.ts';
 import { guestAttribute, withNamedGuest } from '../model/vm/flake-attribute.ts';
 import { isPrebuilt, type Vm } from '../model/vm/vm.ts';
-import { awaitsTakeOver, bindingPlaces } from '../model/volume/vm-data.ts';
+import { awaitsTakeOver, bindingPlaces, isSharedFolder } from '../model/volume/vm-data.ts';
 import type { DeployRequest } from '../ports/deploy.ts';
 
 /** Names a request among those of one object. `build` applies only a guest's build, after its settings were refused. */
@@ -113,7 +114,10 @@ function moveStep(input: StepInput, vm: Vm): DeployStep | undefined {
   if (vm.volumeTransfer !== undefined || vm.moving !== undefined) return WAIT;
   if (vm.assignment === null || vm.assignment.hostId === host.id) return undefined;
   const { name } = vm;
-  const paths = bindingPlaces(vm).map(({ path }) => path);
+  // A folder that may be the host's stays, and the refusal of the move says what to do about it.
+  const paths = bindingPlaces(vm).flatMap((place) =>
+    place.role === 'host' || isSharedFolder(vm, place) ? [] : place.path,
+  );
   const step =
     paths.length > 0
       ? once(
@@ -137,20 +141,6 @@ function moveStep(input: StepInput, vm: Vm): DeployStep | undefined {
 function isBooting({ state, isPatient }: StepInput, { power, status, assignment }: Vm): boolean {
   const isUnderWay = status.phase === 'starting' || status.phase === 'building';
   return isPatient && power === 'running' && isUnderWay && state.host(assignment?.hostId)?.reachable === true;
-}
-
-/**
- * Makes volumes of a guest's images once it gets a `maxLoss`, which needs replicas of them. That restarts the guest. A share
- * is taken only by its name, because the host then loses sight of its files.
- */
-function volumesStep(input: StepInput, vm: Vm, { spec, atNextStart }: DeclaredVm): DeployStep | undefined {
-  if (spec.maxLossSeconds === undefined || vm.spec.maxLossSeconds !== undefined || atNextStart) return undefined;
-  if (vm.volumeTransfer !== undefined || (input.isPatient && awaitsTakeOver(vm))) return WAIT;
-  const places = bindingPlaces({ ...vm, spec });
-  if (places.length === 0 || places.some(({ type }) => type !== 'image') || input.answers.has('adoptVolumes'))
-    return undefined;
-  const paths = places.map(({ path }) => path);
-  return isBooting(input, vm) ? WAIT : once(input, 'adoptVolumes', { type: 'adoptVolumes', name: vm.name, paths });
 }
 
 /** With microvm.nix, a reboot of the host starts each guest's newest build, whatever its `restartIfChanged` says. */
@@ -193,7 +183,7 @@ function hostGuestStep(input: StepInput, entry: DeployedObject, guest: HostGuest
   if (deploy.isRepeat && entry.change === undefined && hasLeftBuild(state, entry)) return DONE;
   const starts = entry.change !== undefined && guest.autostart;
   const wanted = starts ? { ...declared, power: declared.power ?? 'running' } : declared;
-  return volumesStep(input, vm, declared) ?? updateStep(input, vm, wanted);
+  return vm.volumeTransfer === undefined ? updateStep(input, vm, wanted) : WAIT;
 }
 
 /** The next step for an object that the host declares. */

@@ -1,4 +1,5 @@
 /** The gaps that come from a guest's data outside its volumes. Each costs backups, moves and failover alike. */
+
 import type { Ability, Gap } from '../api/gap-routes.ts';
 import { pastedWord } from '../base/shell-word.ts';
 import { nixString } from '../guest/nix-text.ts';
@@ -6,19 +7,20 @@ import { backupGapsOf } from '../machine/backup/gaps.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import type { DataPlace } from '../model/volume/data-place.ts';
-import { canMoveIn, dataPlacesText, volumeObstacle } from '../model/volume/data-place-text.ts';
-import { bindingPlaces, placesOf, storageOf } from '../model/volume/vm-data.ts';
+import { dataPlacesText, HOST_FOLDER_TEXT, refusalOf, volumeObstacle } from '../model/volume/data-place-text.ts';
+import { bindingPlaces, isSharedFolder, placesOf, storageOf } from '../model/volume/vm-data.ts';
 import { declaredAs, optionFix } from './fixes.ts';
 
 /** What can be done about a place. */
-type Kind = 'unknown' | 'adoptable' | 'outside' | 'remote' | 'shared' | 'fixed';
+type Kind = 'unknown' | 'own' | 'adoptable' | 'refused' | 'pinned' | 'remote' | 'shared' | 'fixed';
 
 function kindOf(vm: Vm, place: DataPlace): Kind {
   if (place.type === 'unknown') return 'unknown';
   if (storageOf(vm, place) === 'shared') return 'shared';
-  if (volumeObstacle(place, placesOf(vm)) === undefined) return 'adoptable';
-  if (!canMoveIn(place)) return 'fixed';
-  return place.isRemote === true ? 'remote' : 'outside';
+  if (isSharedFolder(vm, place)) return 'pinned';
+  if (volumeObstacle(place, placesOf(vm)) !== undefined) return place.isRemote === true ? 'remote' : 'fixed';
+  if (refusalOf(vm, place) !== undefined) return 'refused';
+  return place.role === 'host' ? 'adoptable' : 'own';
 }
 
 /** Gives up the backups of data that cannot have any. That ends the warning, and closes no gap. */
@@ -33,15 +35,24 @@ function causeOf(state: ClusterState, vm: Vm, kind: Kind, places: readonly DataP
       const commands = [`n3xctl vm update ${declaredAs(state, vm).name} --rebuild`];
       return { code: 'DataUnknown', message: 'n3x does not know its disks and shares', commands };
     }
+    case 'own':
     case 'adoptable': {
       const commands = [`${adopt} ${places.map(({ path }) => pastedWord(path)).join(' ')}`];
-      const hasShare = places.some(({ type }) => type === 'share');
-      const advice = `That restarts the guest.${hasShare ? ' The host then sees the files of a share only while the guest runs.' : ''}`;
+      const advice =
+        kind === 'own'
+          ? 'That copies and restarts nothing. A backup or a limit of loss does it too.'
+          : `${HOST_FOLDER_TEXT}.`;
       return { code: 'NoVolume', message: `${named} ${is} in no volume`, commands, advice };
     }
-    case 'outside': {
-      const advice = `No option closes this. Stop the VM, move the data into its directory, and write the new path into its configuration. Once it runs with that, run \`${adopt} PATH\`.`;
-      return { code: 'DataOutside', message: `${named} ${is} outside the VM's directory`, advice };
+    case 'refused':
+      return {
+        code: 'DataRefused',
+        message: places.flatMap((one) => refusalOf(vm, one) ?? []).join('; '),
+        advice: `Then run \`${adopt}\`.`,
+      };
+    case 'pinned': {
+      const advice = `No option closes this while they do. Afterwards, run \`${adopt} PATH --exclusive\`.`;
+      return { code: 'FolderShared', message: `the host or another guest also uses ${named}`, advice };
     }
     case 'remote': {
       const paths = [...(vm.spec.sharedStorage ?? []), ...places.map(({ path }) => path)];

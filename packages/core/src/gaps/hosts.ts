@@ -2,6 +2,7 @@
  * Finds out whether a VM can change its host: in a drain, as the scheduler answers, and after its host's death, as the
  * forecast does. Both name only the first obstacle, so this file adds those that would come next.
  */
+
 import type { VmFate } from '../api/forecast-routes.ts';
 import type { Gap } from '../api/gap-routes.ts';
 import { firstFew } from '../base/first-few.ts';
@@ -12,7 +13,7 @@ import type { ClusterState } from '../machine/state/state.ts';
 import { roughDuration } from '../model/duration.ts';
 import { isInStore } from '../model/vm/flake-refs.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm/vm.ts';
-import { cannotReplicateLive } from '../model/volume/pool.ts';
+import { cannotReplicateLive, namedHypervisor } from '../model/volume/pool.ts';
 import { bindingPlaces } from '../model/volume/vm-data.ts';
 import { DEFAULT_POOL } from '../model/volume/volume.ts';
 import { relocate } from '../scheduler/relocation.ts';
@@ -96,10 +97,10 @@ function settingGaps(state: ClusterState, vm: Vm): Omit<Gap, 'lacks'>[] {
     const fix = optionFix(state, vm, options, `${isOff ? '--failover restart ' : ''}--max-loss 5min`);
     gaps.push({ code: 'NoMaxLoss', message: 'it has no limit for the writes that a failover may lose', ...fix });
   }
-  const pool = host && pools.find((one) => cannotReplicateLive(host, one));
+  const pool = host && pools.find((one) => cannotReplicateLive(host, one, namedHypervisor(spec)));
   if (pool !== undefined) {
     const advice =
-      'No option of the VM closes this. It needs a pool on XFS, btrfs, ZFS or LVM thin, and `n3xctl volume move VOLUME --pool POOL`.';
+      'No option of the VM closes this. It needs QEMU, or a pool on XFS, btrfs, ZFS or LVM thin, and `n3xctl volume move VOLUME --pool POOL`.';
     gaps.push({
       code: 'NoInstantSnapshots',
       message: `pool ${pool} of ${host?.name} cannot replicate a running VM`,

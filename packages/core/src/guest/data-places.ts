@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { START_ARGUMENTS_SCRIPT } from '../model/move/live.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
 import { type DataPlace, dataPlacesSchema, isOnDisk, UNKNOWN_PLACE } from '../model/volume/data-place.ts';
+import { withRole } from '../model/volume/place-role.ts';
 import { nixString } from './nix-text.ts';
 import { SECRETS_DISK } from './secrets.ts';
 
@@ -141,10 +142,11 @@ export function readPlaces(result: unknown): DataPlace[] {
 /** These places for a VM in `directory`, without the images that n3x has declared for the volumes of its spec. */
 export function locatePlaces(places: readonly DataPlace[], directory: string, { source }: VmSpec): DataPlace[] {
   const own = source.kind === 'inline' ? source.volumes.map(({ name }) => `${name}.img`) : [];
+  const name = directory.split('/').at(-1) ?? '';
   const located = places
     .filter(({ path }) => !own.includes(path))
-    .map(({ fullPath, ...place }) =>
-      isOnDisk(place) ? { ...place, ...placePaths(fullPath ?? place.path, directory) } : place,
+    .map(({ fullPath, role: _role, ...place }) =>
+      isOnDisk(place) ? withRole({ ...place, ...placePaths(fullPath ?? place.path, directory) }, name) : place,
     )
     // A folder may be shared twice. Then its writable use counts.
     .sort((a, b) => Number(a.readOnly ?? false) - Number(b.readOnly ?? false));

@@ -28,12 +28,15 @@ interface TestVm {
  * - Each interface becomes a tap with a name of n3x, which no rule of the host matches. It stays down. cloud-hypervisor
  *   cannot use a tap that is down, so there it is up, but the host neither answers nor forwards.
  * - Each writable path outside the directory becomes an empty one in it. If it ends with the path of a restored volume,
- *   the configuration has spelled the original's directory in full, and it becomes that path.
+ *   the configuration has spelled the original's directory in full, and it becomes that path. A restored volume from
+ *   outside the directory follows its mount point.
  * - Forwarded ports, devices and the vsock id belong to the original.
  * - A link in the hypervisor's own settings cannot be replaced, so it fails the evaluation.
  */
 export function isolatedGuest({ allocation: { cid }, volumes = [] }: TestVm): string {
-  const restored = volumes.flatMap(({ declared }) => (declared === undefined ? [] : nixString(declared.path)));
+  const restored = volumes.flatMap(({ declared }) =>
+    declared === undefined || declared.path.startsWith('/') ? [] : nixString(declared.path),
+  );
   return `guest: guest.extendModules {
       modules = [
         ({ config, lib, pkgs, ... }:

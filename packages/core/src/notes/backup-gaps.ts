@@ -2,6 +2,7 @@
 
 import { firstFew } from '../base/first-few.ts';
 import { hasLabels, hasOnlyUnsavedData } from '../machine/backup/due.ts';
+import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Manifest } from '../model/backup/backup-job.ts';
 import type { BackupSchedule } from '../model/backup/backup-schedule.ts';
@@ -11,9 +12,9 @@ import type { VmSet } from '../model/set/vm-set.ts';
 import { ROOT_VOLUME } from '../model/vm/boot-limits.ts';
 import { bootOf, type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
-import { dataPlacesText, unsavedText } from '../model/volume/data-place-text.ts';
+import { dataPlacesText, ownPlaces, refusalOf, unsavedText } from '../model/volume/data-place-text.ts';
 import { isExcludedFromBackups } from '../model/volume/protection.ts';
-import { unsavedPlaces } from '../model/volume/vm-data.ts';
+import { isSharedFolder, placesOf, unsavedPlaces } from '../model/volume/vm-data.ts';
 import { specOf } from './vm-change.ts';
 
 /** Maximum number of things of one kind that a note names. */
@@ -124,6 +125,9 @@ export function emptyVolumeNotes({ excluded = [] }: Manifest): Note[] {
  * one.
  */
 export function snapshotGapNotes(vm: Vm): Note[] {
+  const shared = placesOf(vm).filter((place) => isSharedFolder(vm, place));
+  if (shared.length > 0)
+    return [{ code: 'BackupLacks', message: `only backups have ${dataPlacesText(shared)}, which others use too` }];
   if (unsavedPlaces(vm).length === 0) return [];
   return [{ code: 'BackupLacks', message: `a snapshot has only volumes, and ${vm.name} ${unsavedText(vm)}` }];
 }
@@ -159,6 +163,12 @@ function awaitsFirstBuild(vm: Vm): boolean {
 export function scheduleGapNotes(state: ClusterState, schedule: BackupSchedule, vm: Vm): Note[] {
   const { name } = vm;
   if (vm.deleting || awaitsFirstBuild(vm) || !matchesSchedule(schedule, vm)) return [];
+  // The first backup makes volumes of the guest's own places.
+  const taken = inForce(state, 9) ? ownPlaces(vm).filter((place) => refusalOf(vm, place) === undefined) : [];
+  if (taken.length > 0) {
+    const rest = unsavedPlaces(vm).filter((place) => !taken.includes(place));
+    return gapNotes('backup', name, taken, rest.length === 0 ? [] : [dataPlacesText(rest)]);
+  }
   if (hasOnlyUnsavedData(vm)) {
     const message = `it makes no backups of ${name}, which ${unsavedText(vm)}`;
     return [{ code: 'BackupLacks', message }];

@@ -89,12 +89,14 @@ export function scheduleNotes(state: ClusterState, before: BackupSchedule | unde
   if (before !== undefined && keepsFewerBackups(before, countsEach ? { keep, at } : { keep }))
     notes.push({ code: 'BackupsExpireSooner', message: 'the schedule deletes its existing backups sooner' });
   const all = [...vmsOfProject(state, projectOf(after.name))];
-  const deselected = all.filter((vm) => before && selects(before, vm) && !selects(after, vm)).map(({ name }) => name);
+  const deselected = all
+    .filter((vm) => before && selects(state, before, vm) && !selects(state, after, vm))
+    .map(({ name }) => name);
   if (deselected.length > 0)
     notes.push({ code: 'BackupsEnd', message: `the schedule no longer backs up ${firstFew(deselected, VMS_NAMED)}` });
-  const vms = all.filter((vm) => selects(after, vm));
+  const vms = all.filter((vm) => selects(state, after, vm));
   if (vms.length === 0) {
-    const rule = 'a VM is selected once it has started, and without --select it needs a volume';
+    const rule = 'a VM is selected once it has started, and without --select it needs a volume or data of its own';
     notes.push({ code: 'NoVmSelected', message: `it selects no VM of this project yet: ${rule}` });
   }
   if (after.settings.testDays !== undefined) notes.push(...uncheckedBootNotes(vms));

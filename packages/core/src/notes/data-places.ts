@@ -17,6 +17,7 @@ import {
   bindingPlaces,
   declaredVolumes,
   isOnSharedStorage,
+  isSharedFolder,
   placesOf,
   serves,
   unsavedPlaces,
@@ -82,5 +83,7 @@ function unadoptedNotes(vm: Vm): Note[] {
     const message = `${dataPlaceText(place)} ${obstacle}, so it gets no volume, and keeps ${vm.name} on its host: ${placeAdvice(vm, place)}`;
     return obstacle === undefined ? [] : { code: 'DataStays' as const, message };
   });
-  return [...unnamed, ...blocked];
+  const shared = bindingPlaces(vm).filter((place) => isSharedFolder(vm, place));
+  const message = `backups have ${dataPlacesText(shared)}, which keeps ${vm.name} on its host, because the host or another guest may use it too. If not, repeat this with --exclusive`;
+  return [...unnamed, ...blocked, ...(shared.length === 0 ? [] : [{ code: 'DataStays' as const, message }])];
 }

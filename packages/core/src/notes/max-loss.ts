@@ -23,13 +23,14 @@ export function replicaObstacle(state: ClusterState, spec: VmSpec): { text: stri
   const hosts = [...state.hosts()].filter(
     (host) => (placement.host ?? host.name) === host.name && pools.every((pool) => poolNames(host).includes(pool)),
   );
-  const pool = pools.find((one) => hosts.some((host) => cannotReplicateLive(host, one)));
+  const { hypervisor } = source;
+  const pool = pools.find((one) => hosts.some((host) => cannotReplicateLive(host, one, hypervisor)));
   if (pool === undefined) return undefined;
-  const names = hosts.filter((host) => cannotReplicateLive(host, pool)).map(({ name }) => name);
+  const names = hosts.filter((host) => cannotReplicateLive(host, pool, hypervisor)).map(({ name }) => name);
   const where = `${names.slice(0, HOSTS_NAMED).join(', ')}${names.length > HOSTS_NAMED ? ' and others' : ''}`;
   return {
     text: `pool ${pool} of ${where} has no instant snapshots`,
-    everywhere: hosts.every((host) => pools.some((one) => cannotReplicateLive(host, one))),
+    everywhere: hosts.every((host) => pools.some((one) => cannotReplicateLive(host, one, hypervisor))),
   };
 }
 
@@ -71,7 +72,7 @@ export function ownVolumeNotes(state: ClusterState, before: Vm, after: Vm): Note
     return [];
   for (const { name, place, pool } of vmVolumes(after)) {
     const host = state.host(place?.hostId);
-    if (host === undefined || !cannotReplicateLive(host, pool)) continue;
+    if (host === undefined || !cannotReplicateLive(host, pool, undefined)) continue;
     const message = `pool ${pool} of ${host.name} has no instant snapshots, so --max-loss cannot protect the volume ${name} there: "n3xctl volume pool list" shows the pools that can`;
     return [{ code: 'NoInstantSnapshots', message }];
   }

@@ -17,7 +17,7 @@ import * as user from './test-verbs.ts';
 function factsOf({ state, db, data, hostId }: Shop) {
   const { rules = [] } = state.table('network').get('lan')?.spec ?? {};
   const [ruleByLabel, ruleByName] = rules.map(({ from }) => fits(db, from));
-  const backups = [...state.table('backupschedule').all()].some((one) => selects(one, db));
+  const backups = [...state.table('backupschedule').all()].some((one) => selects(state, one, db));
   const holders = [...state.vmsOnHost(hostId)].filter(({ spec }) => claimedDevices(spec).includes('gpu'));
   return {
     backups,

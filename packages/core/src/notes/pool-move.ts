@@ -1,9 +1,10 @@
 /** Notes on what a move to another pool means for a volume's snapshots, replicas and backups. */
+
 import { selects } from '../machine/backup/due.ts';
 import { replicaHostProblem } from '../machine/snapshot/failover.ts';
 import type { OwnedVolume } from '../machine/snapshot/find.ts';
 import { replicaPlan } from '../machine/snapshot/replicas.ts';
-import { poolProblem } from '../machine/snapshot/request.ts';
+import { poolProblem, replicaPoolProblem } from '../machine/snapshot/request.ts';
 import { userAndScheduledSnapshots } from '../machine/snapshot/standing.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
@@ -44,7 +45,7 @@ function* replicaNotes(state: ClusterState, vm: Vm, moved: VmVolume): Generator<
   const whyReplicasEnd =
     plan === undefined
       ? `the pool ${moved.pool} asks for none: \`n3xctl volume set ${moved.uid} replicate=5m\` keeps them`
-      : (poolProblem(state, moved, true) ??
+      : (replicaPoolProblem(state, vm, moved, true) ??
         (replicaHosts.length === 0 ? `no other host has a pool ${moved.pool} that can hold them` : undefined));
   if (whyReplicasEnd !== undefined)
     return yield { code: 'ReplicasEnd', message: `${name} gets no more replicas, because ${whyReplicasEnd}` };
@@ -62,7 +63,7 @@ function* replicaNotes(state: ClusterState, vm: Vm, moved: VmVolume): Generator<
  */
 function* vmNotes(state: ClusterState, vm: Vm, volume: VmVolume, pool: string): Generator<Note> {
   const { name } = vm;
-  if ([...state.table('backupschedule').all()].some((one) => selects(one, vm))) {
+  if ([...state.table('backupschedule').all()].some((one) => selects(state, one, vm))) {
     const message = `backups of ${name} wait for the end of the move, and the next one reads all of ${volume.name}`;
     yield { code: 'BackupsWait', message };
   }

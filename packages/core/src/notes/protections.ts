@@ -93,7 +93,7 @@ function* endedForVolumes(state: ClusterState, name: string, before: Vm, after: 
   for (const old of vmVolumes(before)) {
     const next = vmVolumes(after).find((one) => one.name === old.name);
     if (next === undefined) {
-      if ([...state.table('backupschedule').all()].some((one) => selects(one, before)))
+      if ([...state.table('backupschedule').all()].some((one) => selects(state, one, before)))
         yield { code: 'BackupsEnd', message: `no schedule backs up volume ${old.uid} while it has no VM` };
       continue;
     }

@@ -54,6 +54,8 @@ export type BackupAction = { readonly job: string } & (
       readonly target: BackupTarget;
       readonly backup: string;
       readonly volumes: readonly FilledVolume[];
+      /** Set if nothing may be written outside of the pools. A shared folder then stays empty. */
+      readonly isTest?: true;
     }
   /** Like `restore`, but from a file that the job's client sends. */
   | { readonly type: 'import'; readonly target?: undefined; readonly volumes: readonly FilledVolume[] }

@@ -296,8 +296,6 @@ export interface ObservedVm {
   readonly keys?: ObservedKeys;
   /** One line that names a device or folder that the VM's process has lost, and the remedy. */
   readonly lacks?: string;
-  /** It has no process, but the volume of a share is still mounted. A stop unmounts it. */
-  readonly hasMounts?: true;
   /** Why its build has not begun, when that is for lack of memory. One line. */
   readonly buildWaits?: string;
   /** How the process last exited on its own since the last start. */

@@ -56,6 +56,8 @@ export type SnapshotAction =
       readonly shouldRun?: true;
       /** Set if the snapshot is read once, and soon. It may then be a view, which takes no space, and can end at any time. */
       readonly mayStayView?: true;
+      /** Set if it must have the files of shared folders too. Otherwise their parts are empty. */
+      readonly withShared?: true;
     }
   /**
    * Copy a snapshot from `sourceId`. An interrupted attempt is resumed. `base` is an older state of the volume that both
@@ -81,6 +83,8 @@ export interface ObservedSnapshot {
   readonly isWhole: boolean;
   /** Set for a view until its `release`. It is whole only while it can be read, and is never durable. */
   readonly isView?: true;
+  /** Set if its files have become the volumes that were made from it; see `mayUseUp` of a volume's `restore`. */
+  readonly isUsedUp?: true;
   /**
    * Bytes of an unfinished fetch that are durable. It need not be exact, but must grow while a fetch makes progress.
    */

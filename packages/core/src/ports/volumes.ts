@@ -3,8 +3,9 @@
  * its last writer. Actions are messages: `perform` returns immediately, and the outcome comes back to the loop as a
  * `volumeDone` input, after a `volumesObserved` input that shows the effect. Every action is idempotent.
  */
+
 import type { PoolFacts, PoolHealth, PoolSpace } from '../model/volume/pool.ts';
-import type { HostVolume } from '../model/volume/volume.ts';
+import type { FolderWay, HostVolume } from '../model/volume/volume.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { DriverOutcome } from './driver.ts';
 import type { Mark } from './mark.ts';
@@ -27,14 +28,22 @@ export type VolumeAction =
   | { readonly type: 'create'; readonly volume: HostVolume; readonly image?: string }
   /**
    * Create the image from a whole snapshot on this host, stamped as never written. Never overwrites anything. The image
-   * may be smaller than `volume.sizeMib`.
+   * may be smaller than `volume.sizeMib`. With `mayUseUp`, a pool that would have to copy the data gives the volume the
+   * snapshot's own files instead. The snapshot then ends when the VM starts, and not before.
    */
-  | { readonly type: 'restore'; readonly volume: HostVolume; readonly from: PartRef }
+  | { readonly type: 'restore'; readonly volume: HostVolume; readonly from: PartRef; readonly mayUseUp?: true }
   /**
-   * Create a declared volume from the existing data at its path in the directory of the stopped VM `vm`. The original
-   * stays valid until the next start of the VM with this volume, which clears it from that path.
+   * Create a declared volume from the existing data at its path for the VM `vm`. With `isInPlace`, nothing is copied and
+   * the guest may run. Otherwise the guest is stopped, and the original of a copy stays valid until the next start of the
+   * VM with this volume. With `isExclusive`, it does not matter that the host seems to use a folder.
    */
-  | { readonly type: 'adopt'; readonly volume: HostVolume; readonly vm: string }
+  | {
+      readonly type: 'adopt';
+      readonly volume: HostVolume;
+      readonly vm: string;
+      readonly isInPlace?: true;
+      readonly isExclusive?: true;
+    }
   /**
    * The reverse of `adopt`: put the volume's data at its path in the VM's directory, and then stamp the volume as
    * released for the transfer that began at Raft index `transfer`. The volume stays valid.
@@ -92,10 +101,10 @@ export interface ObservedVolume {
   readonly usedBytes: number;
   /** Size of the image. Absent when unknown. */
   readonly sizeMib?: number;
-  /** As stamped next to the image. Absent when unknown. */
+  /** As stamped next to the image, and `folder` for the image of a share that is still mounted. Absent when unknown. */
   readonly fsType?: HostVolume['fsType'];
-  /** Set for a mounted share with little space or few inodes left. */
-  readonly isNearlyFull?: true | undefined;
+  /** Set for a folder. */
+  readonly way?: FolderWay | undefined;
   /** Raft index of the move that brought it into this pool. Absent when it was created there. */
   readonly move?: number;
   /** Raft index of the last transfer for which the `release` action has put its data back into the VM's directory. */

@@ -98,7 +98,7 @@ function checkWarned(state: ClusterState, { name, type, schedule = '', target, e
 function checkTestWarned(state: ClusterState, schedule: BackupSchedule, name: string, atMs: number): void {
   const { testDays, target } = schedule.settings;
   const vm = state.vm(name);
-  if (testDays === undefined || vm === undefined || !selects(schedule, vm) || vmVolumes(vm).length === 0) return;
+  if (testDays === undefined || vm === undefined || !selects(state, schedule, vm) || vmVolumes(vm).length === 0) return;
   if (!vm.backups?.good.some((one) => one.target === target)) return;
   const key = `backupschedule/${schedule.name}/test`;
   if (warningsOf(state, atMs).some((one) => one.key === key && one.code === 'BackupTestFailed')) return;

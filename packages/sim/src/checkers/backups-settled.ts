@@ -40,7 +40,7 @@ export function whyJobsNotDone({ state, repository }: BackupContext): string | u
 export function whySchedulesNotDone({ state, repository, isFresh }: BackupContext): string | undefined {
   for (const schedule of state.table('backupschedule').all()) {
     const { name, snapshots, condition } = repository(schedule.settings.target);
-    for (const vm of [...state.vms()].filter((one) => selects(schedule, one))) {
+    for (const vm of [...state.vms()].filter((one) => selects(state, schedule, one))) {
       const backup = snapshots.get(vm.backups?.good.find(({ target }) => target === name)?.id ?? '');
       if (backup !== undefined && isFresh(backup)) continue;
       if (condition !== 'silent' && snapshotProblem(state, { vm, purpose: 'backup' }) === undefined)
@@ -66,7 +66,9 @@ function isUpToDate({ state, wallMs }: BackupContext, schedule: BackupSchedule, 
     const hasBackupOfSpec = vm.backups?.good.some(
       (one) => one.target === task.target && one.generation === vm.generation,
     );
-    return !hasBackupOfSpec || !selects(schedule, vm) || isRecent(testDays, test.failed?.atMs ?? test.passedAtMs);
+    return (
+      !hasBackupOfSpec || !selects(state, schedule, vm) || isRecent(testDays, test.failed?.atMs ?? test.passedAtMs)
+    );
   });
 }
 

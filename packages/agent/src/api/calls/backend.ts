@@ -32,6 +32,7 @@ import type { Clients } from '../../base/clients.ts';
 import type { HandOvers } from '../../deploy/hand-overs.ts';
 import type { DeviceHost } from '../../drivers/devices/host-needs.ts';
 import type { HostPower } from '../../drivers/host/host-shutdown.ts';
+import type { Adopted } from '../../drivers/storage/declared/measure.ts';
 import type { Compared, Comparison, SystemFacts } from '../../drivers/system/inspection.ts';
 import type { HostMeter } from '../../drivers/usage/usage-meter.ts';
 import type { Adoptable, AdoptionSource } from '../../drivers/vm/adoption.ts';
@@ -112,9 +113,13 @@ export interface HostAdoption {
   adopt(vm: DriverVm, examined: Adoptable | undefined, nix: NixCallContext): Promise<void>;
   /**
    * Checks that these places of a VM (images and shares that its Nix code declares) can become volumes. `mib` is the
-   * size of an image, or of the content of a share.
+   * size of an image.
    */
-  measure(name: string, places: readonly DataPlace[], signal: AbortSignal): Promise<{ path: string; mib: number }[]>;
+  measure(
+    name: string,
+    places: readonly (DataPlace & Adopted)[],
+    signal: AbortSignal,
+  ): Promise<{ path: string; mib: number }[]>;
   /** Stops managing a VM, whose process keeps running. */
   release(name: string, uid: string): Promise<void>;
 }

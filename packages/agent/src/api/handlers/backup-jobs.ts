@@ -16,6 +16,7 @@ import { warningViews } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
 import { findBackup, oneTarget, visibleBackups } from './backup-lookup.ts';
+import { adoptOwnData } from './declared-volumes.ts';
 
 /** The job with this name. Throws `N3X_NOT_FOUND`. */
 export function findJob({ caller }: Pick<Call, 'caller'>, state: ClusterState, name: string): JobView {
@@ -71,8 +72,8 @@ export function missingDataNotes(state: ClusterState, name: string, copy: 'backu
 async function createBackup(call: Call<'createBackup'>): Promise<RouteResult<'createBackup'>> {
   const { quiesce, full } = call.body;
   const { name } = call.params;
-  const state = await call.stateFor('linearizable');
-  const target = oneTarget(state, call.body.target).name;
+  const target = oneTarget(await call.stateFor('linearizable'), call.body.target).name;
+  await adoptOwnData(call, name);
   const command = {
     type: 'backupNow',
     name,
@@ -80,7 +81,7 @@ async function createBackup(call: Call<'createBackup'>): Promise<RouteResult<'cr
     ...(quiesce !== undefined && { quiesce }),
     ...(full && { full }),
   } as const;
-  return await startJob(call, command, missingDataNotes(state, name, 'backup'));
+  return await startJob(call, command, missingDataNotes(call.stateNow(), name, 'backup'));
 }
 
 /** `POST /v1/backups/verify` */

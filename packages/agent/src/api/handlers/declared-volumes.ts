@@ -8,9 +8,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { isBusy } from '@n3x/core/machine/activity/busy';
+import { inForce } from '@n3x/core/machine/in-force';
 import { adoptionRefusalText, placesToAdopt } from '@n3x/core/machine/volume/transfer';
 import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm/vm';
+import { PLACES_MAX } from '@n3x/core/model/volume/data-place';
+import { ownPlaces } from '@n3x/core/model/volume/data-place-text';
 import { declaredVolumes } from '@n3x/core/model/volume/vm-data';
 import { adoptionNotes } from '@n3x/core/notes/data-places';
 import { z } from 'zod';
@@ -45,7 +48,7 @@ export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteRes
   // There is nothing to measure. Propose without places, so that the state machine gives the answer.
   if (host?.reachable !== true || vm.dataPlaces === undefined || isBusy(state, vm, 'transfer'))
     return await proposeAdoption(call, []);
-  const places = placesToAdopt(vm, call.body.paths);
+  const places = placesToAdopt(state, vm, call.body.paths);
   if (typeof places === 'string') throw new N3xError('N3X_REFUSED', adoptionRefusalText(name, places));
   if (host.id !== call.backend.local().hostId) {
     try {
@@ -55,12 +58,58 @@ export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteRes
       return await proposeAdoption(call, readInput(measuredSchema, error.details?.['measured']));
     }
   }
-  const measured = await call.backend.adoption.measure(name, places, call.signal);
+  const { use, paths = [] } = call.body;
+  const asked = places.map((place) => ({
+    ...place,
+    use: use ?? (place.role === 'host' ? ('shared' as const) : undefined),
+  }));
+  // The use of a folder that is a volume already can change too.
+  const changed = declaredVolumes(vm).flatMap(({ declared, fsType }) => {
+    const isNamed =
+      paths.length === 0
+        ? use === 'shared'
+        : [declared?.path, declared?.mountPoint].some((one) => paths.includes(one ?? ''));
+    const isChanged = fsType === 'folder' && use !== undefined && (use === 'shared') !== (declared?.isShared === true);
+    return declared && isNamed && isChanged ? { type: 'share' as const, path: declared.path, use } : [];
+  });
+  const measured = await call.backend.adoption.measure(name, [...asked, ...changed], call.signal);
   try {
     return await proposeAdoption(call, measured);
   } catch (error) {
     if (!isAgentRefusal(error)) throw error;
     throw new N3xError(error.code, error.message, { details: { ...error.details, measured } });
+  }
+}
+
+/**
+ * Makes volumes of the guest's own images and folders where they lie, for a request that needs them. What the host refuses
+ * stays as it is, and that request names it.
+ */
+export async function adoptOwnData(
+  call: Pick<Call, 'backend' | 'options' | 'signal' | 'stateFor' | 'stateAt' | 'stateNow' | 'timeoutMs'>,
+  name: string,
+): Promise<void> {
+  const deadline = performance.now() + call.timeoutMs / 2;
+  let state = await call.stateFor('linearizable');
+  // Each refusal ends a transfer, and the next one goes without that place.
+  for (let round = 0; round <= PLACES_MAX; round++) {
+    for (; state.vm(name)?.volumeTransfer?.isInPlace === true; state = call.stateNow()) {
+      if (call.signal.aborted || performance.now() > deadline)
+        throw new N3xError('N3X_CONFLICT', `the data of VM ${name} is still becoming volumes: try again`, {
+          details: { name },
+        });
+      await sleep(POLL_MS / 5);
+    }
+    const vm = state.vm(name);
+    if (vm === undefined || !inForce(state, 9) || ownPlaces(vm).length === 0) return;
+    const command = { type: 'vmAdoptVolumes', name, own: round === 0 ? 'all' : 'rest' } as const;
+    const { index, values } = await call.backend.command(
+      { ...command, places: [] },
+      { ...call.options(), requestId: randomUUID() },
+    );
+    if (values?.['transfer'] === undefined) return;
+    state = await call.stateAt(index);
+    if (state.vm(name)?.volumeTransfer?.isInPlace !== true && state.vm(name)?.transferFailure === undefined) return;
   }
 }
 

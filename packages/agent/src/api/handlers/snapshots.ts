@@ -27,6 +27,7 @@ import { replacedViews, snapshotsOfVm, snapshotView } from '../../views/snapshot
 import { vmView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
 import { knownProject, knownVm } from '../calls/unknown-object.ts';
+import { adoptOwnData } from './declared-volumes.ts';
 import { changedVolume, findVolume, uidOf } from './volumes.ts';
 
 type SnapshotFilter = Pick<RouteQuery<'getSnapshot'>, 'volume' | 'vm' | 'project'>;
@@ -136,6 +137,7 @@ async function snapshotVolume(call: Call<'snapshotVolume'>): Promise<RouteResult
 /** `POST /v1/vms/:name/snapshots` */
 async function snapshotVm(call: Call<'snapshotVm'>): Promise<RouteResult<'snapshotVm'>> {
   const { name } = call.params;
+  await adoptOwnData(call, name);
   const answer = await takeSnapshot(call, { type: 'vmSnapshot', name, ...snapshotOptions(call) });
   return { ...answer, ...noteFields(snapshotGapNotes(knownVm(call.stateNow(), name))) };
 }

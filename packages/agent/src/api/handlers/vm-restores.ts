@@ -38,6 +38,7 @@ import { PRIVILEGED } from '@n3x/core/model/user/role';
 import { guestAttributeField } from '@n3x/core/model/vm/flake-attribute';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { projectOf, qualifiedName } from '@n3x/core/model/vm/vm-name';
+import { holdsFiles } from '@n3x/core/model/volume/volume';
 import { emptyVolumeNotes, restoredGapNotes } from '@n3x/core/notes/backup-gaps';
 import { stoppedCopyNotes } from '@n3x/core/notes/collisions';
 import { specNotes } from '@n3x/core/notes/spec';
@@ -48,6 +49,7 @@ import type { Call, SlowCall } from '../calls/call.ts';
 import { forwardRequest } from '../calls/forward.ts';
 import { backupReference, findJob, missingDataNotes, startJob } from './backup-jobs.ts';
 import { type FoundBackup, findBackup, oneTarget, withRepository } from './backup-lookup.ts';
+import { adoptOwnData } from './declared-volumes.ts';
 import { refuseSecondHop } from './on-host.ts';
 import type { GuestUpgrade } from './upgrade.ts';
 import { checkSpec } from './vm-request.ts';
@@ -145,8 +147,12 @@ async function createRestoredVm(
   checkSpec(wanted, of && wanted);
   // The volumes that the guest's own NixOS configuration declares.
   const { declared } = manifest;
-  if (of === undefined && declared?.some(({ fsType }) => fsType === 'share')) {
-    const because = 'The host would mount a file system from this file';
+  if (of === undefined && declared?.some(({ fsType }) => holdsFiles(fsType))) {
+    const because = 'The host would unpack files of any owner from this file';
+    call.caller.require({ action: PRIVILEGED, project: projectOf(name), name, because });
+  }
+  if (after !== 'test' && declared?.some((one) => one.declared.path.startsWith('/'))) {
+    const because = "Its data goes to a path outside the VM's directory";
     call.caller.require({ action: PRIVILEGED, project: projectOf(name), name, because });
   }
   const isMeasured = allVolumes(manifest).some(({ dataMib }) => dataMib !== undefined);
@@ -336,7 +342,8 @@ export const IMPORT: GuestUpgrade = {
 /** `POST /v1/vms/:name/export` */
 async function exportVm(call: Call<'exportVm'>): Promise<RouteResult<'exportVm'>> {
   const { quiesce } = call.body;
-  const gaps = missingDataNotes(await call.stateFor('linearizable'), call.params.name, 'export');
+  await adoptOwnData(call, call.params.name);
+  const gaps = missingDataNotes(call.stateNow(), call.params.name, 'export');
   return await startJob(
     call,
     { type: 'backupExport', ...call.params, ...(quiesce !== undefined && { quiesce }) },

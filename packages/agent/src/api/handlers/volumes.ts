@@ -13,7 +13,7 @@ import { type Note, noteFields } from '@n3x/core/model/note';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { diskSerial, hotPluggedVolumes, plugProblem } from '@n3x/core/model/volume/hot-plug';
-import { tooSmall } from '@n3x/core/model/volume/volume';
+import { holdsFiles, tooSmall } from '@n3x/core/model/volume/volume';
 import { exclusionNotes } from '@n3x/core/notes/backup-gaps';
 import { poolMoveNotes } from '@n3x/core/notes/pool-move';
 import { endedSince } from '@n3x/core/notes/protections';
@@ -181,9 +181,8 @@ async function growVolume(call: Call<'growVolume'>): Promise<RouteResult<'growVo
   const result = await call.command({ type: 'volumeGrow', uid, sizeMib: call.body.sizeMib });
   const answer = changedVolume(await call.stateAt(result.index), uid, result);
   const { volume, changed } = answer;
-  // The note tells how to grow the file system in the guest. A shared folder needs none, because the host grows its
-  // file system.
-  if (!changed || !volume?.vm || volume.fsType === 'share') return { ...answer, ...noteFields([]) };
+  // The note tells how to grow the file system in the guest. A folder has none.
+  if (!changed || !volume?.vm || holdsFiles(volume.fsType)) return { ...answer, ...noteFields([]) };
   return { ...answer, ...noteFields([growthNote(volume.fsType, volume.declared !== undefined)]) };
 }
 

@@ -1,6 +1,6 @@
 /** Finds and resizes the drives of a running QEMU (qemu-qmp-ref(7), `query-block` and `block_resize`). */
 
-import { realpath } from '../../base/disk.ts';
+import { stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { resolveProcessPath } from '../qmp/process-arguments.ts';
@@ -69,14 +69,14 @@ export async function findDisk(
   guest: Pick<RunningGuest, 'pid'>,
   image: string,
 ): Promise<(Drive & { readonly file: string; readonly isReadOnly: boolean }) | undefined> {
-  const target = await realpath(image);
+  const target = await stat(image);
   const uid = VOLUME_PATH.exec(image)?.[1];
   for (const { device, inserted } of await control.execute('query-block')) {
     if (inserted === undefined) continue;
-    // The runner knows the image by a link, whose name may be an earlier name of the volume.
-    const file = await realpath(resolveProcessPath(guest.pid, driveFilePath(inserted.file))).catch(() => undefined);
+    // The runner knows the image by a link, whose name may be an earlier name of the volume, or by a second name.
+    const file = await stat(resolveProcessPath(guest.pid, driveFilePath(inserted.file))).catch(() => undefined);
     const hasMoved = uid !== undefined && movedVolume(inserted.file) === uid;
-    if (file !== target && !hasMoved) continue;
+    if ((file?.dev !== target.dev || file.ino !== target.ino) && !hasMoved) continue;
     const { 'node-name': node, ro: isReadOnly } = inserted;
     return { device, node, isReadOnly, file: inserted.file, bytes: inserted.image['virtual-size'] };
   }

@@ -11,7 +11,7 @@ import { readProcess } from '../../base/process-identity.ts';
 import { LineSocket } from '../qmp/line-socket.ts';
 import { controlSocket, flagValues, processSocket } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
-import { commandText, unlessRefused } from '../qmp/request.ts';
+import { commandText } from '../qmp/request.ts';
 import type { RunningGuest } from './running-guests.ts';
 import { startGuard, type Undo } from './undo-guard.ts';
 
@@ -217,22 +217,7 @@ export async function whilePaused(
   }
 }
 
-/** Pauses a guest until {@link resumeGuest}. Returns false if it stands still already, or n3x cannot pause its hypervisor. */
-export async function pauseGuest(guest: Omit<RunningGuest, 'note'>): Promise<boolean> {
-  const control = CONTROLS.get(guest.hypervisor);
-  if (control === undefined) return false;
-  const connection = await connect(guest, control);
-  try {
-    if (!(await connection.runs())) return false;
-    // QEMU reports an error if it cannot flush a disk, but the guest stands still all the same.
-    await unlessRefused(connection.pause(PAUSE_LIMIT_MS));
-    return true;
-  } finally {
-    connection.lines.close();
-  }
-}
-
-/** Resumes a guest that {@link pauseGuest} or an earlier n3xd has paused. */
+/** Resumes a guest that an earlier n3xd has paused. */
 export async function resumeGuest(guest: Omit<RunningGuest, 'note'>): Promise<void> {
   const connection = await connect(guest, controlOf(guest));
   await connection.resume().finally(() => connection.lines.close());

@@ -12,8 +12,6 @@ import { configuredMounts, listMounts } from '../../base/mounts.ts';
 import { hasOnly } from '../../base/set-aside.ts';
 import { takeDirectory } from './guard-directory.ts';
 import type { Layout } from './layout.ts';
-import { readPlacesRecord } from './places-file.ts';
-import { readShareSources } from './virtiofs.ts';
 
 /** The absolute path of a place, as the kernel's list of mounts spells it. */
 export async function hostPath(layout: Layout, name: string, path: string): Promise<string> {
@@ -54,21 +52,6 @@ export async function findSeparateMount(layout: Layout, name: string, path: stri
   const topFolder = await hostPath(layout, name, path.split('/')[0] ?? path);
   const points = [...(await listMounts()).map(({ point }) => point), ...(await configuredMounts())];
   return points.find((point) => isBelow(point, full) || (isBelow(full, point) && isBelow(point, topFolder)));
-}
-
-/** Returns another microVM of this host whose configuration uses this place of the VM `name`, or a path below it. */
-export async function findVmSharingPlace(layout: Layout, name: string, path: string): Promise<string | undefined> {
-  const full = layout.path(name, path);
-  for (const other of (await layout.names()).filter((one) => one !== name)) {
-    const runner = await layout.readLink(other, 'current');
-    const { places = [] } = await readPlacesRecord(layout, other);
-    const paths = [
-      ...places.map((place) => place.path),
-      ...(runner === undefined ? [] : await readShareSources(runner)),
-    ];
-    if (paths.some((one) => isBelow(one, full))) return other;
-  }
-  return undefined;
 }
 
 /**

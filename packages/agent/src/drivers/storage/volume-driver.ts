@@ -6,9 +6,11 @@
 import { join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { backoffDelay } from '@n3x/core/base/backoff';
+import { expendableParts } from '@n3x/core/host/volumes/own-data';
 import { volumeProblem } from '@n3x/core/host/volumes/start-blocker';
 import type { PoolFacts } from '@n3x/core/model/volume/pool';
 import type { AttachedVolume } from '@n3x/core/model/volume/volume';
+import { holdsFiles } from '@n3x/core/model/volume/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { Incoming } from '@n3x/core/ports/live';
@@ -25,31 +27,33 @@ import { Slots } from '../../base/slots.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { announceSize } from '../guests/guest-disks.ts';
 import type { Guests } from '../guests/running-guests.ts';
-import { guardedPath } from '../microvm/place-state.ts';
-import { requirePoolSpace, type VolumeSource } from './copy/copy-link.ts';
+import type { Layout } from '../microvm/layout.ts';
+import type { VolumeSource } from './copy/copy-link.ts';
 import { logReceived } from './copy/range-receiver.ts';
+import type { DeclaredHost } from './declared/attach.ts';
+import { sitePath } from './declared/measure.ts';
+import { isUsedByOthers } from './declared/other-users.ts';
 import { adoptPlace, releasePlace } from './declared/transfer.ts';
-import { copyData } from './images/image-data.ts';
 import { ImageStore } from './images/image-store.ts';
 import type { RawImage } from './mirrors/held-device.ts';
 import type { MirrorDriver } from './mirrors/mirror-driver.ts';
 import { PoolMover } from './pool-moves/pool-mover.ts';
 import type { Pool } from './pools/pool.ts';
-import { IMAGE_FILE, usableFreeBytes } from './pools/pool-driver.ts';
+import { IMAGE_FILE } from './pools/pool-driver.ts';
 import type { PoolMarks } from './pools/pool-marks.ts';
 import type { PoolReads } from './pools/pool-reads.ts';
 import { LiveCopies } from './snapshots/live-copies.ts';
 import { fetchSnapshot, findBase } from './snapshots/snapshot-fetch.ts';
+import { restoreVolume } from './snapshots/snapshot-restore.ts';
 import { SnapshotStore } from './snapshots/snapshot-store.ts';
 import { FullPools } from './volumes/full-pools.ts';
 import { createIncomingCopy, type IncomingCopy } from './volumes/incoming-copy.ts';
 import { measurePools } from './volumes/pool-sizes.ts';
-import { mountPointOf, runShare, type VmHost } from './volumes/share-mounts.ts';
 import { UnsoundPools } from './volumes/unsound-pools.ts';
 import { copyVolume } from './volumes/volume-copy.ts';
+import { ownFiles } from './volumes/volume-data.ts';
 import { VolumeStore } from './volumes/volume-store.ts';
 
-const MIB = 1_048_576;
 /** Time in ms between two checks of the pools. */
 const POLL_MS = 5_000;
 /** Maximum number of concurrent copies into one pool, counted separately for volumes and for snapshots. Others wait. */
@@ -81,8 +85,10 @@ export interface VolumeDriverOptions {
   readonly source: (hostId: NodeId) => VolumeSource;
   /** The guests that are told when a volume has grown. */
   readonly guests?: () => Guests;
-  /** Gives the VMs' directories. `adopt` takes data from there into a volume, and `release` puts it back. */
-  readonly vmHost?: () => VmHost;
+  /** Gives the VMs' directories. They say where each guest keeps data. */
+  readonly layout?: () => Layout;
+  /** Called when a guest has got a volume without a restart. */
+  readonly onAdopted?: () => void;
   /** Has the devices of mirrored volumes. */
   readonly mirrors?: Pick<MirrorDriver, 'device'>;
   readonly exec?: Exec;
@@ -135,6 +141,8 @@ export class VolumeDriver implements VolumePort {
       exec: options.exec ?? exec,
       own,
       owner: options.owner,
+      isUsedByOthers: async (volume) =>
+        options.layout !== undefined && (await isUsedByOthers(options.layout(), volume)),
       ...(marks === undefined ? {} : { marks }),
       ...(member === undefined ? {} : { member }),
       ...(reads === undefined ? {} : { reads }),
@@ -147,7 +155,7 @@ export class VolumeDriver implements VolumePort {
       store: this.store,
       copies: this.liveCopies,
       guests: () => options.guests?.(),
-      linkOf: (vm, { name, declared }) => guardedPath(this.#vmHost().layout, vm, declared?.path ?? `${name}.img`),
+      linkOf: (vm, { name, declared }) => sitePath(this.#declaredHost().layout, vm, declared?.path ?? `${name}.img`),
       onChange: () => void this.observe(),
     });
   }
@@ -193,6 +201,7 @@ export class VolumeDriver implements VolumePort {
     const volumes = await this.#linkMirrors(vm, linkOf);
     for (const volume of volumes) {
       this.#mover.starts(volume.uid);
+      await this.unborrow(volume);
       const found = await this.store.find(volume);
       const problem = volumeProblem(vm.name, volume, found, this.#options.hostName);
       if (problem !== undefined) throw new DriverFailure(problem.reason, problem.message, true);
@@ -204,6 +213,17 @@ export class VolumeDriver implements VolumePort {
     }
     for (const volume of volumes) await this.store.stamp(volume, vm.epoch);
     if (volumes.length > 0) void this.observe();
+  }
+
+  /** Call this before a guest gets a volume. It ends the sharing of files with snapshots, if it can without a copy. */
+  async unborrow(volume: AttachedVolume): Promise<void> {
+    const found = volume.mirror === undefined ? await this.store.find(volume) : undefined;
+    if (found?.stamp.isBorrowed !== true) return;
+    const member = this.#options.member?.();
+    for (const part of member ? expendableParts(member.state, member.hostId, volume.uid) : [])
+      await this.snapshots.useUp(part, found);
+    await this.store.change(volume, ownFiles);
+    this.snapshots.onProgress();
   }
 
   /** Links the devices of a VM's mirrors. Returns its other volumes. */
@@ -267,7 +287,16 @@ export class VolumeDriver implements VolumePort {
   fetch(action: Extract<SnapshotAction, { type: 'fetch' }>, signal: AbortSignal): Promise<void> {
     const { source, journal, member, pools } = this.#options;
     const isForMove = member?.()?.state.table('snapshot').get(action.id)?.purpose === 'move';
-    const options = { action, signal, journal, pools, isForMove, images: this.snapshots, admissions: this.#admissions };
+    const options = {
+      action,
+      signal,
+      journal,
+      pools,
+      isForMove,
+      folders: { store: this.store, spares: this.snapshots.spares },
+      images: this.snapshots,
+      admissions: this.#admissions,
+    };
     const slots = this.#slotsOf('snapshots', action.volumes);
     const work = () => fetchSnapshot({ ...options, source: source(action.sourceId) });
     return slots.runOrMakeWay(work, this.#longFetches, LONG_FETCH.afterMs, signal);
@@ -365,17 +394,17 @@ export class VolumeDriver implements VolumePort {
         if (action.image !== undefined) return await this.images.createVolume(action.volume, action.image);
         return await this.store.create(action.volume);
       case 'restore':
-        return await this.#restore(action);
+        return await restoreVolume(this.store, this.snapshots, action);
       case 'adopt':
-        return await adoptPlace(this.#vmHost(), this.store, action);
+        return await this.#adopt(action);
       case 'release':
-        return await releasePlace(this.#vmHost(), this.store, action);
+        return await releasePlace(this.#declaredHost(), action);
       case 'grow':
         return await this.#grow(action);
       case 'remove':
         // Keeping the image only saves time later, so a failure, as in a full pool, must not prevent the removal.
         if (action.isSuperseded !== true) await this.snapshots.keepViewed(action.volume).catch(() => undefined);
-        return await this.store.remove(action.volume);
+        return await this.store.remove(action.volume, action.isSuperseded);
       case 'copy':
         return await this.#copy(action);
       case 'accept':
@@ -389,42 +418,26 @@ export class VolumeDriver implements VolumePort {
     }
   }
 
-  /** Creates a volume from a snapshot, unless it exists. */
-  async #restore({ volume, from }: Extract<VolumeAction, { type: 'restore' }>): Promise<void> {
-    const find = async () => {
-      const part = await this.snapshots.part(from);
-      if (part !== undefined) return part;
-      throw new DriverFailure('VolumeMissing', `this host does not have the snapshot ${from.snapshot}`, true);
-    };
-    if ((await this.store.find(volume)) !== undefined) return;
-    const part = await find();
-    if (part.pool === volume.pool) return await this.store.restore(volume, async () => (await find()).directory);
-    // The volume has moved to another pool since the snapshot, so the data must be copied.
-    await this.store.make(volume, async (driver, directory) => {
-      const { bytes = 0, usedBytes = 0 } = (await part.driver.size(part.directory)) ?? {};
-      if (bytes === 0) throw new DriverFailure('VolumeMissing', `the snapshot ${from.snapshot} is gone`, true);
-      requirePoolSpace(`volume ${volume.name}`, volume.pool, await usableFreeBytes(driver), usedBytes);
-      await driver.create(directory, Math.max(bytes, volume.sizeMib * MIB));
-      await copyData(part, { driver, directory }, bytes);
-      return volume.sizeMib;
-    });
+  async #adopt(action: Extract<VolumeAction, { type: 'adopt' }>): Promise<void> {
+    const adopt = () => adoptPlace(this.#declaredHost(), action);
+    if (action.isInPlace !== true) return await adopt();
+    await (this.#options.guests?.().hold(action.vm, adopt) ?? adopt());
+    const found = await this.store.find(action.volume);
+    // The image has grown if it was no whole number of MiB.
+    if (found?.sited.isFolder === false) await this.announce(action.vm, found.image, found.bytes);
+    this.#options.onAdopted?.();
   }
 
   async #grow({ volume, vm }: Extract<VolumeAction, { type: 'grow' }>): Promise<void> {
+    // The image of a share becomes a folder, which has no limit.
+    if (holdsFiles(volume.fsType)) return void (await this.store.findAs({ ...volume, fsType: 'folder' }));
     const { image, bytes } = await this.store.grow(volume);
-    if (volume.fsType === 'share') await this.#growShare(image);
-    else if (vm !== undefined) await this.announce(vm, image, bytes);
+    if (vm !== undefined) await this.announce(vm, image, bytes);
   }
 
-  /** Grows the file system of a mounted share. If it is not mounted, or this fails, it grows at the next start. */
-  async #growShare(image: string): Promise<void> {
-    const point = await mountPointOf(image);
-    if (point !== undefined) await runShare(this.#vmHost(), 'grow', [image, point]);
-  }
-
-  #vmHost(): VmHost {
-    assert(this.#options.vmHost !== undefined, 'a host with declared volumes has VMs');
-    return this.#options.vmHost();
+  #declaredHost(): DeclaredHost {
+    assert(this.#options.layout !== undefined, 'a host with declared volumes has VMs');
+    return { layout: this.#options.layout(), store: this.store };
   }
 
   /** Tells a running guest the new size of an image. It never rejects. */

@@ -10,6 +10,7 @@ import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
 import { isWrittenByFullPath } from '@n3x/core/model/vm/claims';
 import { type DataPlace, isBelow, isInVmDirectory, isOnDisk, isSamePlace } from '@n3x/core/model/volume/data-place';
 import { dataPlaceText } from '@n3x/core/model/volume/data-place-text';
+import { isInput } from '@n3x/core/model/volume/place-role';
 import { isOnSharedStorage, serves } from '@n3x/core/model/volume/vm-data';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { chmod, constants, mkdir, open, stat } from '../../base/disk.ts';
@@ -24,7 +25,6 @@ import type { Marker } from '../microvm/marker.ts';
 import {
   findMissingMount,
   findSeparateMount,
-  findVmSharingPlace,
   guardedPath,
   hostPath,
   isVacant,
@@ -32,10 +32,8 @@ import {
 } from '../microvm/place-state.ts';
 import { changePlacesRecord, type PlacesRecord, readPlacesRecord } from '../microvm/places-file.ts';
 import { readShareSources } from '../microvm/virtiofs.ts';
-import { canMountShares } from '../storage/volumes/share-mounts.ts';
-
-/** The mode that microvm.nix's host module gives the source of a share. */
-const SOURCE_MODE = 0o775;
+import { findOtherGuest } from '../storage/declared/other-users.ts';
+import { SOURCE_MODE } from '../storage/volumes/volume-data.ts';
 
 /** What to create for a place that should start empty, for messages. */
 const EMPTY_PLACE_TEXT = { share: 'an empty folder there', image: 'an empty image there with truncate and mkfs' };
@@ -58,11 +56,6 @@ function plainPlaces({ volumes = [] }: DriverVm, places: readonly DataPlace[]): 
   );
 }
 
-/** Whether a place is an input: it holds read-only files that only a host can give the guest, such as its keys. */
-function isInput(place: DataPlace): boolean {
-  return place.readOnly === true && !isInVmDirectory(place) && place.path !== '/nix/store';
-}
-
 /**
  * Updates a place from an evaluation, perhaps on another host, with the facts of this host: whether something is at its
  * path (`isOccupied`), and why it cannot become a volume (`obstacle`).
@@ -70,15 +63,14 @@ function isInput(place: DataPlace): boolean {
 async function onThisHost(layout: Layout, name: string, evaluated: DataPlace): Promise<DataPlace> {
   const { isOccupied: _, isRemote: _remote, notGrown: _notGrown, obstacle: known, ...place } = evaluated;
   if (isInput(place)) return { ...place, ...(!(await isVacant(place.path)) && { isOccupied: true }) };
-  if (!isInVmDirectory(place)) return { ...place, ...(known && { obstacle: known }) };
-  const cannotMount = place.type === 'share' && !(await canMountShares());
-  // A share's obstacle depends on whether this host can mount. An image keeps the obstacle from the evaluation.
-  const obstacle = cannotMount ? 'mounts' : place.type === 'image' && known;
+  // Only root can confine the copies of a folder. An image keeps the obstacle from the evaluation.
+  const obstacle = place.type === 'share' ? process.geteuid?.() !== 0 && 'mounts' : known;
+  if (!isInVmDirectory(place)) return { ...place, ...(obstacle && { obstacle }) };
   const path = layout.path(name, place.path);
   const otherUse =
     (await findSeparateMount(layout, name, place.path)) ??
     (await bindMountOf(path)) ??
-    (await findVmSharingPlace(layout, name, place.path));
+    (await findOtherGuest(layout, path, (other) => other === name));
   const isOccupied = otherUse !== undefined || !(await isVacant(path));
   return { ...place, ...(obstacle && { obstacle }), ...(isOccupied && { isOccupied }) };
 }

@@ -61,7 +61,7 @@ export interface MicrovmDriverOptions extends BuildSettings {
   /** Prepares volumes for a start. */
   readonly volumes: Pick<
     VolumeDriver,
-    'attach' | 'attachCopies' | 'observe' | 'imagePath' | 'store' | 'snapshots' | 'images'
+    'attach' | 'attachCopies' | 'unborrow' | 'observe' | 'imagePath' | 'store' | 'snapshots' | 'images'
   >;
   /** What live migrations need of the cluster. */
   readonly cluster?: () => LiveCluster | undefined;

@@ -120,6 +120,7 @@ export class KeptData {
     }
     await assertNoMounts(found.path);
     await rm(found.path, { recursive: true, force: true });
+    if (found.link !== undefined) await rm(found.link, { force: true });
     this.refresh();
     return { kind: 'directory', what, why: `was set aside when ${found.owner} was removed`, ours: false };
   }

@@ -41,7 +41,6 @@ import { readGuest } from '../microvm/guest-file.ts';
 import { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readRunner } from '../microvm/runner.ts';
-import type { VmHost } from '../storage/volumes/share-mounts.ts';
 import { UsageMeter } from '../usage/usage-meter.ts';
 import { type Adoptable, Adoption, type AdoptionSource, type FoundVm } from './adoption.ts';
 import { StandbyBuilds } from './build/standby-builds.ts';
@@ -113,7 +112,6 @@ export class MicrovmDriver implements DriverPort {
   #shutdownOrder: ShutdownOrder = { held: [], staysUp: false };
   /** Which supervisor starts new processes, and why. */
   readonly choice: SupervisorChoice;
-  readonly vmHost: VmHost;
   readonly userFilter: MicrovmDriverOptions['userFilter'];
   readonly guests: RunningGuests;
   readonly agents: GuestAgents;
@@ -146,7 +144,6 @@ export class MicrovmDriver implements DriverPort {
     this.kept = new KeptData({ layout, stateDir, store: options.volumes.store, journal });
     this.choice = choice;
     this.userFilter = options.userFilter;
-    this.vmHost = { layout, hasUnits: choice.kind === 'systemd' };
     this.#barriers = choice.kind === 'systemd' ? new StopBarriers(exec, journal) : undefined;
     const deviceContext = { layout, journal, hasUnits: choice.kind === 'systemd', signal: this.#abort.signal };
     const onChange = () => this.observeAgain();
@@ -206,7 +203,6 @@ export class MicrovmDriver implements DriverPort {
       frozen: this.#frozen,
       agents: this.agents,
       switches: this.#switches,
-      poolRoom: (pool) => options.volumes.store.room(pool),
       exec,
       onObserved: (vms) => {
         options.userFilter?.track(this.processes());
@@ -260,7 +256,7 @@ export class MicrovmDriver implements DriverPort {
         return options.fence;
       },
       layout,
-      hasUnits: this.vmHost.hasUnits,
+      hasUnits: this.choice.kind === 'systemd',
       volumes: this.#options.volumes,
       secrets: options.secrets,
       userFilter: options.userFilter,

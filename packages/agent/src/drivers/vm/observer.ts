@@ -8,7 +8,6 @@ import { same } from '@n3x/core/machine/state/difference';
 import { healthOf as healthSettings } from '@n3x/core/model/vm/care';
 import { sinceLastShutdown } from '@n3x/core/model/vm/console-signs';
 import type { Probe } from '@n3x/core/model/vm/health';
-import { standstillOf } from '@n3x/core/model/vm/run-state';
 import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import { isMigrationUnderWay } from '@n3x/core/ports/live';
 import { readdir } from '../../base/disk.ts';
@@ -23,7 +22,6 @@ import { observeLive } from '../microvm/live-file.ts';
 import type { Marker, Run } from '../microvm/marker.ts';
 import { markN3xOnly } from '../microvm/n3x-only.ts';
 import { readForwards, readRunner } from '../microvm/runner.ts';
-import { hasMountedShare, shareProblem } from '../storage/declared/attach.ts';
 import type { VmProcess } from '../usage/counters.ts';
 import { CONSOLE_LOG, printsToJournal } from './console/console.ts';
 import type { FrozenVms } from './frozen-vms.ts';
@@ -34,7 +32,6 @@ import { guestAccepted } from './ports/qemu-forward.ts';
 import { GuestSigns } from './probes/guest-signs.ts';
 import { type Answer, ask, no, type ProbeContext } from './probes/probe.ts';
 import { type Condition, ProbeLoop, UNPROBED } from './probes/probe-loop.ts';
-import { type PoolRoom, SharePauses } from './probes/share-pauses.ts';
 import { StalledGuests } from './probes/stalled-guests.ts';
 import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
 import type { Switches } from './switch/switches.ts';
@@ -46,9 +43,6 @@ const FULL_POLL_MS = 3000;
 const QUICK_POLL_MS = 250;
 /** Log sizes and QEMU's state of healthy guests are checked once per this many full checks. */
 const UPKEEP_EVERY = 5;
-
-/** The run state in which QEMU itself pauses a guest for a full pool. */
-const FULL_POOL = 'io-error';
 
 /** Bytes read of a command's output. */
 const COMMAND_OUTPUT_BYTES = 4096;
@@ -62,8 +56,6 @@ export interface ObserverOptions {
   readonly frozen: FrozenVms;
   readonly agents?: GuestAgents;
   readonly switches?: Pick<Switches, 'observe'>;
-  /** Without it, no guest is paused for the pools of its shares. */
-  readonly poolRoom?: PoolRoom;
   /** Runs a program with the rights of the VMs' runners. */
   readonly exec: Exec;
   readonly onObserved: (vms: readonly ObservedVm[]) => void;
@@ -101,7 +93,6 @@ export class Observer {
   readonly #probes = new Map<string, ProbedRun>();
   /** Tracks the guests that QEMU has stopped executing, for example because their pool is full. */
   readonly #stalled = new StalledGuests(() => this.refresh());
-  readonly #sharePauses: SharePauses | undefined;
   /** What each guest shows by its console and its reboots, by pid. */
   readonly #signs = new Map<number, GuestSigns>();
   readonly #volumes: UsedVolumes;
@@ -119,13 +110,6 @@ export class Observer {
     this.#volumes = new UsedVolumes(options.layout);
     this.#places = new PlainPlaces(options.layout, () => this.refresh(), options.onError);
     this.#unmanaged = new UnmanagedGuests(options.supervisor);
-    const onChange = (guest: GuestProcess, isPaused: boolean): void => {
-      options.agents?.notePause(guest, isPaused);
-      this.#askQemu(guest.name, guest.pid);
-      this.refresh();
-    };
-    this.#sharePauses =
-      options.poolRoom && new SharePauses(options.layout, options.poolRoom, onChange, options.onError);
   }
 
   /** Starts periodic checks. */
@@ -141,7 +125,6 @@ export class Observer {
     for (const probed of this.#probes.values()) probed.loop.stop();
     this.#probes.clear();
     this.#stalled.keep(new Set());
-    this.#sharePauses?.keep(new Set());
     this.#options.agents?.close();
   }
 
@@ -225,7 +208,6 @@ export class Observer {
     );
     const pids = new Set(running.values());
     this.#stalled.keep(pids);
-    this.#sharePauses?.keep(pids);
     for (const pid of this.#signs.keys()) if (!pids.has(pid)) this.#signs.delete(pid);
     return this.#options.agents?.processPoll(found) ?? found;
   }
@@ -257,8 +239,6 @@ export class Observer {
     if (process !== undefined) await this.#readSigns(name, process.pid, links.bootedRunner, condition);
     const marker = condition.ready ? await this.#noteVolumes(name, claim.marker) : claim.marker;
     const used = await this.#volumesOf(name, marker, process);
-    const hasDeclared = used.volumes?.some(({ declared }) => declared !== undefined) === true;
-    if (process !== undefined && !isFrozen) await this.#guardShares(name, process.pid, links.bootedRunner);
     return {
       name,
       managed: managedOf({ marker, mark: claim.mark }, layout),
@@ -270,7 +250,6 @@ export class Observer {
       ...(running && this.#processOf(marker, running)),
       ...(await readLastEnd(layout, name, marker, running)),
       ...used,
-      ...(hasDeclared && (await this.#sharesOf(name, process))),
       ...(isFrozen ? { frozen: true } : {}),
       ...(thawedAtMs === undefined ? {} : { thawedAtMs }),
     };
@@ -346,7 +325,7 @@ export class Observer {
     process: RunningProcess,
   ): Pick<ObservedVm, 'process' | 'runState' | 'emergency' | 'units'> {
     const signs = this.#signs.get(process.pid);
-    const runState = this.#runState(process.pid) ?? signs?.runState;
+    const runState = this.#stalled.runState(process.pid) ?? signs?.runState;
     return {
       process: { pid: process.pid, startedAtMs: startOf(run ?? process, this.#options.layout) },
       ...(runState === undefined ? {} : { runState }),
@@ -362,38 +341,8 @@ export class Observer {
     return { volumes: await this.#volumes.of(name, process?.pid, `${uid}/${startedGeneration}/${run?.readySeen}`) };
   }
 
-  /** For a stopped VM, returns whether shares are still mounted. A running VM with a failed share is unhealthy. */
-  async #sharesOf(
-    name: string,
-    process?: RunningProcess,
-  ): Promise<Pick<ObservedVm, 'hasMounts' | 'unhealthy' | 'said'>> {
-    const { layout } = this.#options;
-    if (process === undefined) return (await hasMountedShare(layout, name)) ? { hasMounts: true } : {};
-    const said = this.#sharePauses?.has(process.pid)
-      ? standstillOf(FULL_POOL).message
-      : await shareProblem(layout, name);
-    return said === undefined ? {} : { unhealthy: true, said };
-  }
-
-  /** Has a guest with shares paused while one of their pools is nearly full. */
-  async #guardShares(name: string, pid: number, runner: string | undefined): Promise<void> {
-    const shares = this.#watched.get(name)?.volumes?.filter(({ fsType }) => fsType === 'share') ?? [];
-    if (shares.length === 0 || runner === undefined) return;
-    const pools = [...new Set(shares.map(({ pool }) => pool))];
-    await this.#sharePauses?.watch(pid, async () => {
-      const { hypervisor = 'qemu' } = await readRunner(runner);
-      return { name, pid, hypervisor, pools };
-    });
-    void this.#sharePauses?.check(pid);
-  }
-
-  /** Why a guest is not executing, as a run state of QEMU. Undefined if it is. */
-  #runState(pid: number): string | undefined {
-    return this.#sharePauses?.has(pid) ? FULL_POOL : this.#stalled.runState(pid);
-  }
-
   #isSuspended(name: string, pid: number): boolean {
-    return this.#options.frozen.has(name) || this.#runState(pid) !== undefined;
+    return this.#options.frozen.has(name) || this.#stalled.runState(pid) !== undefined;
   }
 
   /** When the guest last resumed after a freeze or a pause, or began to reboot. */
@@ -552,7 +501,6 @@ export class Observer {
         const state = (await readProcess(pid))?.state;
         if (state === undefined) return this.refresh();
         const wasFrozen = frozen.has(name);
-        if (!wasFrozen) void this.#sharePauses?.check(pid, true);
         // The state `T` means stopped. If that disagrees with the last poll, ask whether the fencing watchdog's freeze
         // has really changed.
         if (wasFrozen !== (state === 'T') && wasFrozen !== (await frozen.poll(name, pid))) return this.refresh();

@@ -2,7 +2,9 @@
  * Watches the writable places of guests that are no volumes: whether a place is on a network file system, and whether a
  * share has files. It looks for files in the background, because a dead file server must not hold up the check of all VMs.
  */
+
 import { type DataPlace, isBelow, isInVmDirectory, isOnDisk } from '@n3x/core/model/volume/data-place';
+import { withRole } from '@n3x/core/model/volume/place-role';
 import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import { listMounts, type Mount } from '../../base/mounts.ts';
 import type { Layout } from '../microvm/layout.ts';
@@ -47,7 +49,8 @@ export class PlainPlaces {
     const places: DataPlace[] = [];
     for (const place of evaluated.places) {
       const isWritten = isOnDisk(place) && place.readOnly !== true;
-      if (isWritten && !isInVmDirectory(place)) places.push(await this.#outside(found.name, place, vm));
+      if (isWritten && !isInVmDirectory(place))
+        places.push(await this.#outside(found.name, withRole(place, found.name), vm));
       else places.push(isWritten && this.#isFilledOnSharedStorage(place, vm) ? { ...place, isOccupied: true } : place);
     }
     return { ...found, evaluated: { ...evaluated, places } };

@@ -34,7 +34,8 @@ import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secre
 import { writeTaps } from '../microvm/taps-file.ts';
 import { reserveVirtiofsFiles } from '../microvm/virtiofs.ts';
 import type { UserFilter } from '../network/user-filter.ts';
-import { attachDeclared, detachDeclared, unmountShares } from '../storage/declared/attach.ts';
+import type { DeclaredHost } from '../storage/declared/attach.ts';
+import { afterStop, attachDeclared, checkArrival, detachDeclared } from '../storage/declared/attach.ts';
 import { growImages } from '../storage/declared/growth.ts';
 import type { VolumeDriver } from '../storage/volume-driver.ts';
 import type { MachineHost } from './boot/machines.ts';
@@ -54,7 +55,7 @@ export const ADDRESSES = 'addresses.json';
 
 /** Everything that actions need. */
 export interface ActionContext extends MachineHost {
-  readonly volumes: Pick<VolumeDriver, 'attach' | 'attachCopies' | 'imagePath' | 'store'>;
+  readonly volumes: Pick<VolumeDriver, 'attach' | 'attachCopies' | 'unborrow' | 'imagePath' | 'store'>;
   /** Whether systemd runs the VMs, as units. */
   readonly hasUnits: boolean;
   readonly transfers: Transfers;
@@ -92,6 +93,10 @@ export class VmActions {
 
   constructor(context: ActionContext) {
     this.#context = context;
+  }
+
+  get #declaredHost(): DeclaredHost {
+    return { layout: this.#context.layout, store: this.#context.volumes.store };
   }
 
   /**
@@ -142,6 +147,7 @@ export class VmActions {
     if (await this.#restoreBuild(vm, inputHash)) return;
     await this.#context.buildersGone;
     const { built, resources } = await this.make(vm, signal);
+    await checkArrival(this.#declaredHost, vm);
     await installPlaces(layout, vm, built.runner, resources?.places);
     await writeBuilt(layout, vm.name, built, vm.rebuilds);
     await writeTaps(layout, vm, resources?.taps);
@@ -336,17 +342,12 @@ export class VmActions {
     if (vm.spec.source.kind === 'inline') await unlinkOthers(layout, vm.name, vm.volumes ?? []);
     const linkOf = (image: string): string => layout.path(vm.name, image);
     if (incoming === undefined) {
-      try {
-        await attachDeclared(this.#context, volumes.store, vm);
-        await preparePlaces(layout, vm, marker, this.#context.allowsTmpfs?.());
-        await volumes.attach(vm, linkOf);
-        await growImages(layout, volumes.store, vm);
-        return await this.#prepareAndLaunch(action, runner, firings);
-      } catch (error) {
-        // Unmount the shares here, because no stop will follow a start that has left no process.
-        if ((await layout.managed(vm.name, vm.uid)).run === null) await unmountShares(this.#context, vm.name);
-        throw error;
-      }
+      for (const volume of vm.volumes ?? []) await volumes.unborrow(volume);
+      await attachDeclared(this.#declaredHost, vm);
+      await preparePlaces(layout, vm, marker, this.#context.allowsTmpfs?.());
+      await volumes.attach(vm, linkOf);
+      await growImages(layout, volumes.store, vm);
+      return await this.#prepareAndLaunch(action, runner, firings);
     }
     await transfers.receive(vm, incoming, async () => {
       const copies = await volumes.attachCopies(vm, incoming, linkOf);
@@ -461,7 +462,7 @@ export class VmActions {
     await this.#context.switches?.forget(name);
     await detachSecrets(this.#context, name);
     await this.#context.devices?.stopped(name);
-    await unmountShares(this.#context, name);
+    await afterStop(this.#declaredHost, name);
     await noteCreatedImages(layout, name);
   }
 
@@ -479,7 +480,7 @@ export class VmActions {
       }
     }
     await this.#context.supervisor.forget(name);
-    await detachDeclared(this.#context, name);
+    await detachDeclared(this.#declaredHost, name);
     const attribute = livesOn && (await readGuest(layout, name))?.attribute;
     await layout.remove(name, discard);
     if (livesOn && (await layout.hasDeclared(name, attribute)))

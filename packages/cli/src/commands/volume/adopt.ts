@@ -1,7 +1,8 @@
 /** `volume adopt`: turns disk images and shares that a VM declares itself into volumes that n3x manages. */
+
 import type { VmView } from '@n3x/core/api/schemas';
 import type { Context } from '../../invocation/context.ts';
-import { parseDiskSize } from '../../sdk/requests/volume.ts';
+import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { formatMemory } from '../../sdk/texts/memory.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 import { TRANSFER_TIMEOUT_MS, waitForTransfer } from '../../wait/transfer-wait.ts';
@@ -9,7 +10,8 @@ import { waitForBootIf } from '../../wait/vm-wait.ts';
 
 export interface AdoptFlags {
   readonly pool?: string;
-  readonly size?: string;
+  readonly shared?: boolean;
+  readonly exclusive?: boolean;
   readonly wait?: boolean;
 }
 
@@ -17,14 +19,15 @@ export interface AdoptFlags {
  * Lists the images and shares that have become volumes. While `volumeTransfer` is set, their data is still being taken
  * over.
  */
-function adoptedText({ name, volumes = [], volumeTransfer, hostName }: VmView): string {
+function adoptedText({ name, volumes = [], volumeTransfer, hostName }: VmView, isCopied: boolean): string {
   const verb = volumeTransfer === undefined ? 'is' : 'becomes';
   const lines = volumes.flatMap(({ declared, ...volume }) =>
     declared
-      ? `vm ${name}: ${printable(declared.path)} ${verb} volume ${name}/${volume.name} (${formatMemory(volume.sizeMib)})\n`
+      ? `vm ${name}: ${printable(declared.path)} ${verb} volume ${name}/${volume.name} (${declared.isShared ? 'shared' : formatMemory(volume.sizeMib)})\n`
       : [],
   );
-  return `${lines.join('')}originals that were copied are set aside when the guest starts: see \`n3xctl host orphans ${hostName}\`\n`;
+  const aside = `originals that were copied are set aside when the guest starts: see \`n3xctl host orphans ${hostName}\`\n`;
+  return `${lines.join('')}${isCopied ? aside : ''}`;
 }
 
 /** `volume adopt VM [PATH...]`. */
@@ -34,18 +37,21 @@ export async function adopt(
   flags: AdoptFlags,
 ): Promise<void> {
   context.refuseStale();
-  const { pool, size } = flags;
+  const { pool, shared, exclusive } = flags;
+  if (shared && exclusive) throw new UsageError('--shared and --exclusive contradict each other: give one of them');
   const body = {
     ...(paths.length > 0 && { paths }),
     ...(pool !== undefined && { pool }),
-    ...(size !== undefined && { shareMib: parseDiskSize('--size', size) }),
+    ...((shared || exclusive) && { use: shared ? ('shared' as const) : ('exclusive' as const) }),
   };
   const deadline = context.deadline(TRANSFER_TIMEOUT_MS);
   const answer = await context.call('adoptVolumes', { params: { name }, body });
   context.showNotes(answer);
   const isUnderWay = answer.changed || answer.vm.volumeTransfer !== undefined;
+  const { volumeTransfer } = answer.vm;
+  const isCopied = volumeTransfer !== undefined && volumeTransfer.isInPlace !== true;
   const waits = isUnderWay && flags.wait !== false;
-  const vm = waits ? await waitForBootIf(context, true, await waitForTransfer(context, name, deadline)) : answer.vm;
-  const text = () => (isUnderWay ? adoptedText(vm) : `vm ${name}: unchanged\n`);
+  const vm = waits ? await waitForBootIf(context, isCopied, await waitForTransfer(context, name, deadline)) : answer.vm;
+  const text = () => (isUnderWay ? adoptedText(vm, isCopied) : `vm ${name}: unchanged\n`);
   await context.show({ ...answer, vm }, { names: [name], text });
 }

@@ -34,20 +34,18 @@ export function addVolumes(program: Command, terminal: Terminal): void {
     .argument('[new]', 'NAME:SIZE[:MOUNT[:FSTYPE]], or name=NAME,size=SIZE and mount=, fs=, pool=, keep');
   add({
     name: 'adopt',
-    description: "turn the images in a VM's directory, and named shares, into volumes",
+    description: "turn a guest's own images and shares into volumes, where they lie",
     work: { until: 'the data is in the volumes, and a running VM is ready again', waits: true },
-    examples: ['n3xctl volume adopt wiki', 'n3xctl volume adopt wiki /persist --size 50G --pool fast'],
+    examples: ['n3xctl volume adopt wiki', 'n3xctl volume adopt wiki /srv/media --shared'],
     notes:
-      'The guest is stopped while its data is taken over. Its configuration stays as it is. The host sees the files of a share only while the guest runs. `n3xctl vm release` gives the data back.',
+      'It copies nothing, and the guest runs on. Only an image that goes into another --pool is copied, with the guest stopped. `n3xctl vm release` gives the data back.',
     load: async () => (await import('./adopt.ts')).adopt,
   })
-    .option('--pool <pool>', 'the pool of the volumes (default: default)')
-    .option(
-      '--size <size>',
-      "the size of each share's volume (default: 10G or twice its content, if the pool has room)",
-    )
+    .option('--pool <pool>', 'the pool of the volumes and their snapshots (default: one near the data, or default)')
+    .option('--shared', 'the host or another guest uses the folder too: only back it up, and keep the VM on its host')
+    .option('--exclusive', 'only this guest uses the folder, so it moves with the VM')
     .argument('<vm>', 'name of the VM')
-    .argument('[path...]', 'images and shares, by their paths or mount points (default: all images)');
+    .argument('[path...]', "images and shares, by their paths or mount points (default: the guest's own)");
   addAttach(add);
   addSettings(add);
   addPools(verbsOf(volume.command('pool').alias('pools').description('list the pools of the hosts'), terminal));

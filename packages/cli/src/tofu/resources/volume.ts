@@ -2,11 +2,12 @@
  * The OpenTofu resource `n3x_volume`. It tracks a line: the history of a volume, which continues under a new uid when a
  * restore or a failover replaces the volume.
  */
+
 import { VOLUME_ROUTES, type VolumeView } from '@n3x/core/api/volume-routes';
 import { assert } from '@n3x/core/base/assert';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
-import { DEFAULT_POOL, lineOf } from '@n3x/core/model/volume/volume';
+import { DEFAULT_POOL, holdsFiles, lineOf } from '@n3x/core/model/volume/volume';
 import { z } from 'zod';
 import { waitForVolumeWork } from '../../wait/volume-wait.ts';
 import { existsAlready, IN_PROJECT, type Resource, showNotes, type Task, type Written } from './resource.ts';
@@ -31,7 +32,7 @@ async function find(task: Task): Promise<Settings | undefined> {
   const volume = await viewOf(task);
   if (volume === undefined) return undefined;
   const { name, sizeMib, fsType, pool, vm, formerVm } = volume;
-  if (fsType === 'share')
+  if (holdsFiles(fsType))
     throw new N3xError(ERROR_CODES.refused, `volume ${name} holds a share, which its guest's configuration declares`);
   return { name, project: projectOf(vm ?? formerVm ?? ''), sizeMib, fsType, pool };
 }

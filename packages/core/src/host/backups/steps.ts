@@ -270,7 +270,14 @@ function fillStep(begun: StartedJob, last: BackupAction | undefined): Step {
     const wait = mirrorWait(begun, volumes);
     if (wait !== undefined) return wait;
     if (job.backup === undefined) return { type: 'import', job: job.name, volumes };
-    return { type: 'restore', job: job.name, target: targetOf(begun), backup: job.backup, volumes };
+    return {
+      type: 'restore',
+      job: job.name,
+      target: targetOf(begun),
+      backup: job.backup,
+      volumes,
+      ...(job.type === 'test' && { isTest: true }),
+    };
   }
   // A volume keeps the origin `outside` until the log has recorded its data.
   if (volumes.some(({ origin }) => origin?.type === 'outside')) return reportWait(volumes, last);
@@ -287,7 +294,11 @@ function inPlaceStep(begun: StartedJob, replaces: Replaces, last: BackupAction |
   const exchange = exchangeOf(state, job, replaces);
   if (typeof exchange === 'string') return failed(exchange);
   const { vm, next } = exchange;
-  const volumes = withData(job, exchange.volumes);
+  // The host must know where a folder lies, and whether it is shared.
+  const volumes = withData(job, exchange.volumes).map((one) => {
+    const declared = vmVolumes(vm).find(({ name }) => name === one.name)?.declared;
+    return declared === undefined ? one : { ...one, declared };
+  });
   if (next === 'fill') {
     if (results.length > 0) return reportWait(volumes, last);
     const backup = job.backup ?? '';

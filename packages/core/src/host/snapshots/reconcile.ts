@@ -107,12 +107,17 @@ function volumesToTake(input: SnapshotInput, snapshot: Snapshot): VolumeToTake[]
   // not fail over space that no guest uses yet.
   const isLongLived = snapshot.purpose === 'user' || snapshot.purpose === 'schedule';
   const volumes: VolumeToTake[] = [];
-  for (const { uid, sizeMib } of snapshot.parts) {
+  for (const { uid, sizeMib, fsType } of snapshot.parts) {
     const volume = volumeOf(state, uid)?.volume;
     if (volume === undefined) continue;
     // No guest will fill the empty space of the pool's replaced volumes and old copies.
     const unfillableMib = state.indexes.unused.emptyMib(hostId, volume.pool);
-    const taken = { ...hostVolume(volume), writer: volume.writer, ...(unfillableMib > 0 && { unfillableMib }) };
+    // The part keeps the form of its request, even if the image of a share has become a folder since.
+    const taken = {
+      ...hostVolume({ ...volume, fsType }),
+      writer: volume.writer,
+      ...(unfillableMib > 0 && { unfillableMib }),
+    };
     if (volume.mirror === undefined) {
       volumes.push({ ...taken, ...(isLongLived && promisedMibField(input, snapshot, volume.pool)) });
       continue;
@@ -125,11 +130,12 @@ function volumesToTake(input: SnapshotInput, snapshot: Snapshot): VolumeToTake[]
 }
 
 /**
- * Whether a view is enough, because the snapshot's own host does not need it once it has been read. The replica of a
- * stopped VM must be durable, because it is never taken again.
+ * Whether a view is enough, because the snapshot's own host does not need it once it has been read. A leader of the last
+ * release would repeat the replica of a stopped VM for ever, unless its host holds it.
  */
-function mayStayView({ purpose, of }: Snapshot): boolean {
-  return purpose === 'backup' || (purpose === 'replica' && of?.stopped !== true);
+function mayStayView(state: ClusterState, { purpose, of, parts }: Snapshot): boolean {
+  if (purpose === 'move') return parts.every(({ fsType }) => fsType === 'folder');
+  return purpose === 'backup' || (purpose === 'replica' && (of?.stopped !== true || inForce(state, 9)));
 }
 
 /**
@@ -188,7 +194,8 @@ function addTakeStep(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSt
       ...(vm === undefined ? {} : { vm }),
       ...(quiesce && { quiesce }),
       ...(shouldRun && { shouldRun }),
-      ...(mayStayView(snapshot) && { mayStayView: true }),
+      ...(mayStayView(state, snapshot) && { mayStayView: true }),
+      ...(snapshot.purpose === 'backup' && volumes.some(({ declared }) => declared?.isShared) && { withShared: true }),
       ...(late.length > 0 && { late }),
     });
   }
@@ -326,7 +333,8 @@ function reportOrFetch(input: SnapshotInput, snapshot: Snapshot, busyLines: Set<
   // happens only for a restore.
   if (hasViewed(snapshot, hostId) && (endView(input, snapshot, steps) || target === undefined)) return;
   if (target === undefined) {
-    if (holds(snapshot, hostId) !== isThere) steps.reports.push({ type: 'snapshotSeen', hostId, id, isThere });
+    if (holds(snapshot, hostId) !== isThere)
+      steps.reports.push({ type: 'snapshotSeen', hostId, id, isThere, ...(found?.isUsedUp && { isUsedUp: true }) });
   } else if (found?.isWhole === true) {
     const percent = found.comparedPercent;
     steps.reports.push({

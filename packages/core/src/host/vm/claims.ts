@@ -7,6 +7,7 @@ import type { HostFacts } from '../../model/host/host.ts';
 import { UNMANAGED_MAX } from '../../model/vm/claim.ts';
 import { AWAITS_CLAIMS } from '../../model/vm/claims.ts';
 import type { Vm } from '../../model/vm/vm.ts';
+import { stopsForTransfer } from '../../model/volume/vm-data.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import { foreignRunnerOf, withUnknownData } from './foreign-runner.ts';
 import type { Step } from './step.ts';
@@ -15,7 +16,7 @@ import { isForced } from './stop-limit.ts';
 /** Whether an action starts the installed build, or ends a healthy guest only to make way for it. */
 function leadsToBuild(vm: Vm, { managed, process }: ObservedVm, action: DriverAction | undefined): boolean {
   if (action?.type !== 'stop') return action?.type === 'start' || action?.type === 'switch';
-  const isWanted = vm.power === 'running' && vm.volumeTransfer === undefined && managed?.epoch === vm.assignment?.epoch;
+  const isWanted = vm.power === 'running' && !stopsForTransfer(vm) && managed?.epoch === vm.assignment?.epoch;
   return isWanted && process !== undefined && action.unhealthy !== true && managed?.restarts === vm.restarts;
 }
 

@@ -2,13 +2,14 @@
  * Decides which guests a stop spares: if such a guest does not shut down, the stop fails and the guest keeps running.
  * Each request asks the guest once. `docs/internals/decisions/ignored-stops.md` has the reasons.
  */
+
 import { inForce } from '../../machine/in-force.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isLeaving, moveOf, preemptedBy } from '../../model/move/move.ts';
 import { IMAGE_VM_TIMEOUTS, K3S_STOP_SECONDS } from '../../model/vm/boot-limits.ts';
 import { IGNORED_STOPS_SINCE, STOP_IGNORED, stopFirstText } from '../../model/vm/ignored-stop.ts';
 import { bootOf, type Vm, type VmSpec, vmSpecSchema, vmVolumes } from '../../model/vm/vm.ts';
-import { unsavedPlaces } from '../../model/volume/vm-data.ts';
+import { stopsForTransfer, unsavedPlaces } from '../../model/volume/vm-data.ts';
 import type { DriverAction, ObservedVm } from '../../ports/driver.ts';
 import type { BackoffView } from './backoff.ts';
 import type { Seen } from './seen.ts';
@@ -51,7 +52,7 @@ function isSpared(state: ClusterState, vm: Vm, found: ObservedVm): boolean {
 
 function wayOutText(vm: Vm): string {
   const { name, power } = vm;
-  if (isLeaving(vm) || (vm.stoppedForRestore ?? vm.volumeTransfer) !== undefined) return stopFirstText(vm);
+  if (isLeaving(vm) || vm.stoppedForRestore !== undefined || stopsForTransfer(vm)) return stopFirstText(vm);
   if (power === 'stopped')
     return `Power it off from inside, cut its power with \`n3xctl vm stop ${name} --force\`, or keep it with \`n3xctl vm start ${name}\``;
   return `It restarts when you power it off from inside, or cut its power with \`n3xctl vm reset ${name}\``;

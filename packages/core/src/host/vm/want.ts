@@ -13,6 +13,7 @@ import { CRASHED, EMERGENCY_MODE, IO_ERROR, isCrash, POWERED_OFF, standstillOf }
 import { buildGeneration, isHalted, isWatched, type Vm, type VmStatus, vmVolumes } from '../../model/vm/vm.ts';
 import { awaitsLookup, pinsToKeep } from '../../model/vm/vm-pins.ts';
 import { restoresOutdated, wantedBuild } from '../../model/vm/wanted-build.ts';
+import { stopsForTransfer } from '../../model/volume/vm-data.ts';
 import { TRANSFERRING } from '../../model/volume/volume.ts';
 import type { DriverAction, DriverVm, LastExit, ObservedVm } from '../../ports/driver.ts';
 import { isMigrationUnderWay } from '../../ports/live.ts';
@@ -192,8 +193,8 @@ export function seenStopBlocked({ name }: Vm): Seen {
 }
 
 function stepToStopped(vm: Vm, observed: ObservedVm | undefined, backoff: BackoffView, nowMs: number): Step {
-  // The last exit must not affect the next start. A stop clears it and the mounts, even if nothing is running.
-  if (observed === undefined || (observed.process ?? observed.lastExit ?? observed.hasMounts) === undefined)
+  // The last exit must not affect the next start. A stop clears it, even if nothing is running.
+  if (observed === undefined || (observed.process ?? observed.lastExit) === undefined)
     return { seen: seenOf('stopped') };
   if (stopLimitOf(vm, observed) === 'held') return { seen: seenStopBlocked(vm) };
   return stepWithBackoff(stopOf(vm.name, vm.uid, stopSecondsOf(vm, observed), observed), vm.name, backoff, nowMs);
@@ -447,7 +448,7 @@ export function stepFor(
     const message = unmanagedText(vm.name, observed);
     return { seen: seenOf(vm.power === 'stopped' ? 'stopped' : 'failed', 'NotManaged', message) };
   }
-  if (vm.volumeTransfer !== undefined) return stepForTransfer(vm, observed, backoff, clocks.nowMs);
+  if (stopsForTransfer(vm)) return stepForTransfer(vm, observed, backoff, clocks.nowMs);
   // An import or a clone waits for the volumes of a VM that has never started, so the status must say why they have
   // failed.
   const hasNeverStarted = vm.power === 'stopped' && observed === undefined;

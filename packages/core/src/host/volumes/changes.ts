@@ -1,12 +1,13 @@
 /** Plans the actions that restore and grow the volumes of a host, and the reports about them. Pure. */
 
+import { inForce } from '../../machine/in-force.ts';
 import { isForMirror } from '../../machine/mirror/awaited.ts';
 import { snapshotsOf } from '../../machine/snapshot/find.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { VolumeCommand } from '../../machine/volume/commands.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { holds, isPending } from '../../model/snapshot/snapshot.ts';
-import { createdIndexOf, type VmVolume } from '../../model/volume/volume.ts';
+import { createdIndexOf, lineOf, type VmVolume } from '../../model/volume/volume.ts';
 import type { ObservedVolume, VolumeAction } from '../../ports/volumes.ts';
 import { type ActionFailure, failureText } from '../attempts.ts';
 import { isBeforeRecovery } from '../lost-future.ts';
@@ -75,19 +76,38 @@ function restore(input: ChangeInput, { actions, reports }: ChangeSteps, uid: str
   }
   const { type: _, ...from } = volume.origin;
   const snapshot = state.table('snapshot').get(from.snapshot);
-  if (snapshot !== undefined && holds(snapshot, hostId))
-    actions.push({ type: 'restore', volume: hostVolume(volume), from });
+  if (snapshot === undefined || !holds(snapshot, hostId)) return;
+  const mayUseUp = isOnlyForFailover(state, snapshot.id, uid);
+  actions.push({ type: 'restore', volume: hostVolume(volume), from, ...(mayUseUp && { mayUseUp }) });
+}
+
+/** Whether a VM has failed over to a snapshot, and no volume of anybody else waits for it. `uid` is a volume of that VM. */
+function isOnlyForFailover(state: ClusterState, id: string, uid: string): boolean {
+  const vm = volumeOf(state, uid)?.vm;
+  const users = state.indexes.snapshots.usersOf(id).flatMap((one) => volumeOf(state, one) ?? []);
+  const hasFailedOver = users.some(
+    ({ volume }) =>
+      'replaced' in volume &&
+      volume.replaced?.by === 'failover' &&
+      createdIndexOf(lineOf(volume)) === createdIndexOf(uid),
+  );
+  return inForce(state, 9) && hasFailedOver && users.every((one) => one.volume.origin === undefined || one.vm === vm);
 }
 
 /** Adds the next step for a volume whose image, of `has` MiB, may need to grow. */
 function addGrowStep(
   input: ChangeInput,
   { actions, reports }: ChangeSteps,
-  { uid, sizeMib: has }: ObservedVolume,
+  { uid, sizeMib: has, fsType }: ObservedVolume,
 ): void {
   const { state, hostId } = input;
   const { volume, vm } = volumeOf(state, uid) ?? {};
   if (has === undefined || volume?.place?.hostId !== hostId || volume.origin !== undefined) return;
+  if (fsType === 'folder') {
+    // A folder has no limit, so a growth that was asked of its former image is done.
+    if (volume.growing === true) reports.push({ type: 'volumeGrown', hostId, uid, sizeMib: volume.sizeMib });
+    return;
+  }
   // An image must not change while another host copies it. Only a volume without a VM has a `kind`, and its own move or
   // deletion.
   if (vm?.moving !== undefined || ('kind' in volume && (volume.moving ?? volume.deleting) !== undefined)) return;

@@ -14,6 +14,7 @@
  */
 
 import type { Command } from '../../machine/command.ts';
+import { inForce } from '../../machine/in-force.ts';
 import { isForMirror } from '../../machine/mirror/awaited.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
@@ -251,7 +252,7 @@ function* returnedButUnreadable({ state, hostId, unreadable = [] }: VolumeInput)
 function usageReports(input: VolumeInput): VolumeProposal[] {
   const { state, hostId, observed, mayReport } = input;
   const reports = [...newlyMissing(input), ...returnedButUnreadable(input)];
-  for (const { uid, epoch, usedBytes, isNearlyFull } of observed.values()) {
+  for (const { uid, epoch, usedBytes, way } of observed.values()) {
     const { volume: known, vm } = volumeOf(state, uid) ?? {};
     if (known?.place === undefined || !known.created) continue;
     const isHere = known.place.hostId === hostId;
@@ -265,10 +266,10 @@ function usageReports(input: VolumeInput): VolumeProposal[] {
     if (
       hasNews ||
       hasChangedUntilStop ||
-      isNearlyFull !== known.isNearlyFull ||
+      (way !== undefined && way !== known.way && inForce(state, 9)) ||
       (change > 0 && mayReport(uid, change, known.sizeMib))
     )
-      reports.push({ uid, epoch, usedBytes, ...(isNearlyFull && { isNearlyFull }) });
+      reports.push({ uid, epoch, usedBytes, ...(way && { way }) });
   }
   const proposals: VolumeProposal[] = [];
   for (let at = 0; at < reports.length; at += REPORTS_PER_COMMAND) {

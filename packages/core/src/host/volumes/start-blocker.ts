@@ -51,13 +51,14 @@ function recreateAdvice(vm: string, volume: string): string {
 /** Checks a created volume, as found on the host that should have it. `host` is the name of that host. */
 export function volumeProblem(
   vm: string,
-  volume: Pick<AttachedVolume, 'uid' | 'name' | 'writer'>,
+  volume: Pick<AttachedVolume, 'declared' | 'uid' | 'name' | 'writer'>,
   found: Pick<ObservedVolume, 'epoch'> | undefined,
   host: string,
 ): VolumeProblem | undefined {
   const { uid, name, writer } = volume;
   if (found === undefined) {
-    const message = `volume ${name} (${uid}) is missing on ${host}, which should have its data: bring its disk back, or, ${recreateAdvice(vm, name)}`;
+    const at = volume.declared?.path.startsWith('/') ? ` at ${volume.declared.path}` : '';
+    const message = `volume ${name} (${uid}) is missing on ${host}, which should have its data${at}: bring its disk back, or, ${recreateAdvice(vm, name)}`;
     return { phase: 'failed', reason: 'VolumeMissing', message };
   }
   if (found.epoch < writer) {
@@ -154,7 +155,8 @@ function blockerOf(
     return { phase: 'failed', reason: 'VolumeMissing', message };
   }
   // The guest sees the size of a disk when it boots. If the disk cannot grow, it boots with the old size.
-  const mustGrow = (found?.sizeMib ?? volume.sizeMib) < volume.sizeMib && vm.moving === undefined;
+  const mustGrow =
+    found?.fsType !== 'folder' && (found?.sizeMib ?? volume.sizeMib) < volume.sizeMib && vm.moving === undefined;
   if (mustGrow && view.failure(volume.uid) === undefined) {
     return { phase: 'building', reason: 'GrowingVolumes', message: `enlarges its volume ${volume.name}` };
   }

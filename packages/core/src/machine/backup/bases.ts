@@ -38,7 +38,9 @@ export function idleBases(state: ClusterState, vm: Vm, ending: BackupJob): Snaps
  */
 function expectsAnotherBackup(state: ClusterState, vm: Vm, target: string, ageMs: number): boolean {
   if (Math.abs(ageMs) <= OVERDUE_HOURS * 3_600_000) return true;
-  return [...state.table('backupschedule').all()].some((one) => one.settings.target === target && selects(one, vm));
+  return [...state.table('backupschedule').all()].some(
+    (one) => one.settings.target === target && selects(state, one, vm),
+  );
 }
 
 /** Snapshots for backups that no job reads, and that no later backup will start from. `nowMs` is a wall clock. */

@@ -16,7 +16,13 @@ import { formatSizeMib } from '../../model/quantity.ts';
 import { VM_FIELDS } from '../../model/vm/fields/table.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { projectOf, qualifiedName } from '../../model/vm/vm-name.ts';
-import { cannotReplicateLive, isPoolVolatile, poolFailure, poolNames } from '../../model/volume/pool.ts';
+import {
+  cannotReplicateLive,
+  isPoolVolatile,
+  namedHypervisor,
+  poolFailure,
+  poolNames,
+} from '../../model/volume/pool.ts';
 import { hasOwnCode } from '../../model/volume/vm-data.ts';
 import { DEFAULT_POOL, type DeclaredVolume } from '../../model/volume/volume.ts';
 import { CLAIMS_SINCE } from '../claim/collisions.ts';
@@ -238,7 +244,7 @@ function poolDrops(state: ClusterState, spec: VmSpec, host: Host, dataMib?: read
   // needs, and the default pool.
   const rank = (pool: string): number =>
     (poolEngine(host, pool) === undefined ? 0 : 4) +
-    (spec.maxLossSeconds !== undefined && cannotReplicateLive(host, pool) ? 2 : 0) +
+    (spec.maxLossSeconds !== undefined && cannotReplicateLive(host, pool, namedHypervisor(spec)) ? 2 : 0) +
     (pool === DEFAULT_POOL ? 0 : 1);
   const unplaced = volumeSpecs(spec)
     .map((volume, position) => ({ ...volume, sizeMib: dataMib?.[position] ?? volume.sizeMib }))

@@ -8,8 +8,10 @@ import type { BackupSchedule } from '../../model/backup/backup-schedule.ts';
 import { isPaused } from '../../model/cluster/cluster.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
+import { ownPlaces } from '../../model/volume/data-place-text.ts';
 import { isHostBound } from '../../model/volume/vm-data.ts';
 import { isBusy } from '../activity/busy.ts';
+import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import { activeJobs } from './queue.ts';
 import { scheduleProgressOf } from './record.ts';
@@ -43,12 +45,14 @@ export function hasOnlyUnsavedData(vm: Vm): boolean {
 
 /**
  * Whether a schedule wants backups of a VM. It takes none of VMs that never had a host, or that are being restored (a
- * volume still has an `origin`). Without labels to select by, it takes every VM of its project that has volumes.
+ * volume still has an `origin`). Without labels to select by, it takes every VM of its project that has volumes,
+ * or data of its own that becomes volumes.
  */
-export function selects({ name, settings: { select } }: BackupSchedule, vm: Vm): boolean {
+export function selects(state: ClusterState, { name, settings: { select } }: BackupSchedule, vm: Vm): boolean {
   if (projectOf(name) !== projectOf(vm.name) || vm.deleting || dataHostId(vm) === undefined) return false;
   if (vmVolumes(vm).some(({ created, origin }) => !created || origin !== undefined)) return false;
-  return Object.keys(select).length === 0 ? vmVolumes(vm).length > 0 : hasLabels(vm, select);
+  if (Object.keys(select).length > 0) return hasLabels(vm, select);
+  return vmVolumes(vm).length > 0 || (inForce(state, 9) && ownPlaces(vm).length > 0);
 }
 
 /** Whether a VM has all these labels. */
@@ -85,7 +89,7 @@ function isBeingSaved(state: ClusterState, { uid }: Vm, target: string): boolean
  */
 export function isDue(state: ClusterState, schedule: BackupSchedule, vm: Vm, slotMs: number, nowMs: number): boolean {
   if (isPaused(state.cluster)) return false;
-  if (slotMs < latest(nowMs, [schedule.createdAtMs, vm.createdAtMs]) || !selects(schedule, vm)) return false;
+  if (slotMs < latest(nowMs, [schedule.createdAtMs, vm.createdAtMs]) || !selects(state, schedule, vm)) return false;
   if (isUnderTest(state, vm)) return false;
   const last = scheduleProgressOf(vm, schedule.name);
   const isIdle = (): boolean => !isBusy(state, vm, 'dueBackup') && !isBeingSaved(state, vm, schedule.settings.target);
@@ -103,8 +107,8 @@ export function withoutBackupSinceMs(schedule: BackupSchedule, vm: Vm, nowMs: nu
 }
 
 /** Whether a VM's backup is overdue, and no event has said so yet. */
-export function isNewlyOverdue(schedule: BackupSchedule, vm: Vm, nowMs: number): boolean {
-  if (!selects(schedule, vm) || scheduleProgressOf(vm, schedule.name).overdue === true) return false;
+export function isNewlyOverdue(state: ClusterState, schedule: BackupSchedule, vm: Vm, nowMs: number): boolean {
+  if (!selects(state, schedule, vm) || scheduleProgressOf(vm, schedule.name).overdue === true) return false;
   return nowMs - withoutBackupSinceMs(schedule, vm, nowMs) > OVERDUE_HOURS * 3_600_000;
 }
 

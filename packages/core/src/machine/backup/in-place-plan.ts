@@ -10,6 +10,7 @@ import { withRoom } from '../../model/placement/reservation.ts';
 import { keysText } from '../../model/user/ssh-key.ts';
 import { keysOf, keysWithout, setsKeysAtBoot } from '../../model/vm/guest-keys.ts';
 import { bootOf, type Vm, vmResources, vmVolumes } from '../../model/vm/vm.ts';
+import type { Declaration } from '../../model/volume/data-place.ts';
 import { isExcludedFromBackups } from '../../model/volume/protection.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { explainMisfit } from '../placement/fit-text.ts';
@@ -77,6 +78,11 @@ export function inPlaceHost(state: ClusterState, vm: Vm, { volumes }: Manifest):
   )[0]?.host;
 }
 
+/** Says what a restore does with a folder that others use too. */
+export function sharedFolderText({ path }: Declaration): string {
+  return `others use ${path} too, so it is restored only if it is missing or empty: \`n3xctl backup get\` brings back its files`;
+}
+
 /** Yields notes about volumes that differ between the VM and the backup. */
 function* volumeNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generator<string> {
   const currentNames = vmVolumes(vm).map(({ name }) => name);
@@ -99,6 +105,8 @@ function* volumeNotes(state: ClusterState, vm: Vm, manifest: Manifest): Generato
   const addedSinceBackup = lacking.filter((name) => !excluded.includes(name));
   if (addedSinceBackup.length > 0)
     yield `the backup lacks ${addedSinceBackup.join(', ')}, so ${vm.name} keeps its present data there`;
+  for (const { name, declared } of vmVolumes(vm))
+    if (declared?.isShared && saved.includes(name)) yield sharedFolderText(declared);
   const detached = saved.filter((name) => !currentNames.includes(name));
   if (detached.length > 0)
     yield `${vm.name} no longer has ${detached.join(', ')}, so that data is restored as a detached volume: \`n3xctl volume list\` shows it`;

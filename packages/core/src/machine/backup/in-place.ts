@@ -13,6 +13,7 @@ import { bootOf, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { isExcludedFromBackups } from '../../model/volume/protection.ts';
 import {
   DEFAULT_POOL,
+  holdsFiles,
   lineOf,
   renamedVolume,
   type StoredVolume,
@@ -89,7 +90,8 @@ function volumesProblem(vm: Vm, saved: readonly SavedVolume[]): string | undefin
     const old = sameNamedVolume(vm, one);
     if (old === undefined) continue;
     const { fsType, madeAs } = old;
-    if (fsType !== one.fsType) return `its volume ${one.name} has ${fsType}, but had ${one.fsType} in the backup`;
+    if (fsType !== one.fsType && !(holdsFiles(fsType) && holdsFiles(one.fsType)))
+      return `its volume ${one.name} has ${fsType}, but had ${one.fsType} in the backup`;
     // A guest that n3x builds mounts its volumes by label (`madeAs`, or else the name), so the labels must match. This
     // does not concern image-based VMs or declared volumes.
     if ((bootOf(vm.spec.source) ?? old.declared) === undefined && (madeAs ?? one.name) !== (one.madeAs ?? one.name))
@@ -115,7 +117,8 @@ function placeProblem(state: ClusterState, vm: Vm, saved: readonly SavedVolume[]
  */
 function poolAndSize(vm: Vm, saved: SavedVolume): Pick<VmVolume, 'pool' | 'sizeMib'> {
   const old = sameNamedVolume(vm, saved);
-  const sizeMib = old !== undefined && saved.sizeMib <= copyMib(old) ? old.sizeMib : saved.sizeMib;
+  const sizeMib =
+    old !== undefined && old.fsType !== 'folder' && saved.sizeMib <= copyMib(old) ? old.sizeMib : saved.sizeMib;
   return { pool: (old ?? vmVolumes(vm)[0])?.pool ?? DEFAULT_POOL, sizeMib };
 }
 
@@ -251,8 +254,9 @@ export function exchangeOf(state: ClusterState, { hostId }: BackupJob, replaces:
     const stored = state.table('volume').get(uid);
     if (stored?.place?.hostId !== hostId || (stored.deleting ?? stored.moving ?? stored.replaced) !== undefined)
       return `its new volume ${uid} was moved or deleted`;
-    const { pool, sizeMib } = sameNamedVolume(vm, { name }) ?? stored;
-    if (pool !== stored.pool || sizeMib > stored.sizeMib) return `volume ${name} has changed meanwhile: try again`;
+    const { pool, sizeMib, fsType } = sameNamedVolume(vm, { name }) ?? stored;
+    if (pool !== stored.pool || (sizeMib > stored.sizeMib && fsType !== 'folder'))
+      return `volume ${name} has changed meanwhile: try again`;
     volumes.push(renamedVolume(stored, name));
   }
   const problem = volumesProblem(vm, volumes) ?? placeProblem(state, vm, volumes, hostId);

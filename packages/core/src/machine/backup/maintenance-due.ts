@@ -86,7 +86,7 @@ export function dueMaintenance(
 export function testedVms(state: ClusterState, schedule: BackupSchedule): Vm[] {
   if (schedule.settings.testDays === undefined) return [];
   const vms = [...vmsOfProject(state, projectOf(schedule.name))];
-  return vms.filter((vm) => vmVolumes(vm).length > 0 && selects(schedule, vm) && !isUnderTest(state, vm));
+  return vms.filter((vm) => vmVolumes(vm).length > 0 && selects(state, schedule, vm) && !isUnderTest(state, vm));
 }
 
 /**

@@ -4,6 +4,7 @@ import type { BackupJob } from '../../model/backup/backup-job.ts';
 import type { Attempts, MaintenanceTask } from '../../model/backup/backup-maintenance.ts';
 import { type BackupSchedule, targetsOf } from '../../model/backup/backup-schedule.ts';
 import type { Vm } from '../../model/vm/vm.ts';
+import type { ClusterState } from '../state/state.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import type { BackupCommand } from './commands.ts';
 import { selects } from './due.ts';
@@ -80,11 +81,17 @@ function afterJob(before: MaintenanceTask, job: BackupJob, atMs: number, result:
  * Whether a job counts as a run of this schedule's task. Schedules share the checks of a target. A user's check or test
  * counts if it did the same work, and passed.
  */
-function countsForSchedule(job: BackupJob, { ok }: Result, schedule: BackupSchedule, vm: Vm | undefined): boolean {
+function countsForSchedule(
+  state: ClusterState,
+  job: BackupJob,
+  { ok }: Result,
+  schedule: BackupSchedule,
+  vm: Vm | undefined,
+): boolean {
   if (job.schedule === schedule.name || (job.type === 'verify' && job.schedule !== undefined)) return true;
   if (!ok || job.type === 'copy') return false;
   if (job.type === 'verify') return job.backup === undefined;
-  return vm !== undefined && selects(schedule, vm) && goodIn(vm, job.target)?.id === job.backup;
+  return vm !== undefined && selects(state, schedule, vm) && goodIn(vm, job.target)?.id === job.backup;
 }
 
 /** Records the end of a job in each schedule for which it counts. */
@@ -96,7 +103,7 @@ export function noteMaintenance(tx: Transaction, job: BackupJob, result: Result)
     const { followUps = [] } = schedule;
     const task = followUps.find(({ type, target }) => type === job.type && target === job.target);
     const vm = tx.state.vm(job.vm);
-    if (task === undefined || !countsForSchedule(job, result, schedule, vm)) continue;
+    if (task === undefined || !countsForSchedule(tx.state, job, result, schedule, vm)) continue;
     if (task.type !== 'test')
       tx.put({
         ...schedule,

@@ -16,6 +16,7 @@ import { requestSnapshot } from '../snapshot/request.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { unknownVm } from '../vm/vm.ts';
+import { adoptOwnPlaces } from '../volume/transfer.ts';
 import { withPresentPools } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { dataHostId, hasOnlyUnsavedData, isDue, isNewlyOverdue, OVERDUE_HOURS } from './due.ts';
@@ -140,6 +141,9 @@ export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDu
   // A host that has just returned must not use up a try.
   if (tx.state.host(hostId)?.reachable !== true || !isDue(tx.state, schedule, found, slotMs, tx.atMs))
     return unchanged();
+  // The backup stays due, and follows once the guest's own data is in volumes.
+  if (found.volumeTransfer?.isInPlace === true) return unchanged();
+  if (adoptOwnPlaces(tx, found) !== undefined) return done();
   const last = scheduleProgressOf(found, schedule.name);
   const tries = last.slotMs === slotMs ? last.tries + 1 : 1;
   // After a clock was set back, the last good backup must not look like the result of this try.
@@ -156,7 +160,8 @@ export function applyBackupDue(tx: Transaction, command: BackupCommand<'backupDu
 export function applyBackupOverdue(tx: Transaction, command: BackupCommand<'backupOverdue'>): Verdict {
   const vm = tx.state.vm(command.name);
   const schedule = tx.state.table('backupschedule').get(command.schedule);
-  if (vm === undefined || schedule === undefined || !isNewlyOverdue(schedule, vm, tx.atMs)) return unchanged();
+  if (vm === undefined || schedule === undefined || !isNewlyOverdue(tx.state, schedule, vm, tx.atMs))
+    return unchanged();
   putScheduled(tx, vm, { ...scheduleProgressOf(vm, schedule.name), overdue: true });
   const isAhead = (scheduleProgressOf(vm, schedule.name).goodAtMs ?? schedule.createdAtMs) > tx.atMs;
   const message = isAhead

@@ -20,6 +20,7 @@ import { bootOf, isFenced, isPrebuilt, type Vm, vmResources, vmVolumes } from '.
 import {
   cannotReplicateLive,
   isPoolVolatile,
+  namedHypervisor,
   poolAbilities,
   poolCapacity,
   poolFailure,
@@ -293,7 +294,9 @@ function dataMisfits(vm: Vm, host: Host, loads: Loads, needed: PoolNeeds, foundS
 function replicaMisfits(vm: Vm, host: Host, found: MisfitList): MisfitList {
   // The VM may run with volumes that are on the host already: that is better than not running.
   const incoming = vmVolumes(vm).filter(({ created, place }) => !created || place?.hostId !== host.id);
-  const pool = incoming.find((volume) => cannotReplicateLive(host, volume.pool))?.pool;
+  const pool = incoming.find(
+    ({ pool, fsType }) => fsType !== 'folder' && cannotReplicateLive(host, pool, namedHypervisor(vm.spec)),
+  )?.pool;
   if (pool === undefined) return found;
   return addMisfit(found, { rule: 'snapshots', pool, backend: poolAbilities(host, pool)?.backend ?? '' });
 }

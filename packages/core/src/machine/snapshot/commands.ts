@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
+import { since } from '../../model/since.ts';
 import { momentSchema, percentSchema, quiesceSchema } from '../../model/snapshot/snapshot.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { REPLICAS_MAX } from '../../model/volume/protection.ts';
@@ -121,7 +122,14 @@ export const SNAPSHOT_COMMANDS = [
     percent: percentSchema.optional(),
   }),
   /** A holder no longer finds a snapshot, or has found it again. */
-  z.strictObject({ type: z.literal('snapshotSeen'), hostId, id, isThere: z.boolean() }),
+  z.strictObject({
+    type: z.literal('snapshotSeen'),
+    hostId,
+    id,
+    isThere: z.boolean(),
+    /** Set if its files have become the volumes that were made from it. It then counts as a view that has ended. */
+    isUsedUp: since(9, 'omit', z.literal(true).optional()),
+  }),
 ] as const;
 
 type AnySnapshotCommand = z.infer<(typeof SNAPSHOT_COMMANDS)[number]>;

@@ -37,6 +37,8 @@ export function longestInterval(maxLossSeconds: number): number {
 export function replicaPlan(state: ClusterState, vm: Vm): ReplicaPlan | undefined {
   const { maxLossSeconds = Number.POSITIVE_INFINITY, disposable } = vm.spec;
   if (disposable === true || vmVolumes(vm).length === 0) return undefined;
+  // A shared folder keeps the VM on its host, where a replica is of no use.
+  if (vmVolumes(vm).some(({ declared }) => declared?.isShared)) return undefined;
   let everySeconds = longestInterval(maxLossSeconds);
   let count = 1;
   for (const { protection, place, pool } of vmVolumes(vm)) {

@@ -16,7 +16,7 @@ import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { unsavedText } from '../../model/volume/data-place-text.ts';
 import { poolAbilities, poolFailure } from '../../model/volume/pool.ts';
 import { unsavedPlaces } from '../../model/volume/vm-data.ts';
-import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
+import { holdsFiles, lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { busyProblem } from '../activity/busy.ts';
 import { jobFilling } from '../backup/queue.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
@@ -38,7 +38,7 @@ export interface SnapshotSubject {
   readonly vm?: Vm | undefined;
   /** Default: all volumes of the VM. */
   readonly volumes?: readonly (VmVolume | StoredVolume)[];
-  /** Default: a replica, a scheduled snapshot or one for a move, which all have the same needs. */
+  /** Default: a scheduled snapshot or one for a move, which have the same needs. */
   readonly purpose?: SnapshotPurpose;
 }
 
@@ -59,12 +59,21 @@ function isStopped(state: ClusterState, vm: Vm): boolean {
 }
 
 /**
- * Why the pool of a volume cannot take replicas or scheduled snapshots of it; undefined when it can. `runs` says that a
+ * Why the pool of a volume cannot take scheduled snapshots of it; undefined when it can. `runs` says that a
  * guest may be writing. The pool then needs instant snapshots, because each snapshot would otherwise be a full copy.
  */
 export function poolProblem(state: ClusterState, volume: VmVolume, runs: boolean): string | undefined {
-  if (volume.mirror === undefined) return abilityProblem(state, volume, runs);
+  // The snapshots of a folder share their unchanged files, on every file system.
+  if (volume.mirror === undefined) return abilityProblem(state, volume, runs && volume.fsType !== 'folder');
   return `pool ${volume.pool} is mirrored, and has no instant snapshots for replicas and schedules: schedule backups`;
+}
+
+/** Like {@link poolProblem}, for replicas. They are read only once, so a view of the volume is enough. */
+export function replicaPoolProblem(state: ClusterState, vm: Vm | undefined, volume: VmVolume, runs: boolean) {
+  const host = state.host(volume.place?.hostId);
+  if (vm === undefined || host === undefined || volume.mirror !== undefined) return poolProblem(state, volume, runs);
+  const hasViews = poolAbilities(host, volume.pool)?.replicates === true;
+  return hasViews && runs ? liveCopyProblem(state, vm, volume) : poolProblem(state, volume, runs);
 }
 
 /** Why the volume's host or pool cannot take a snapshot. While the guest runs, only an instant snapshot counts. */
@@ -79,7 +88,7 @@ function abilityProblem(state: ClusterState, { place, pool }: VmVolume, runs: bo
   if (abilities.snapshots === 'none')
     return `${where} cannot take snapshots: ${abilities.note ?? `it is on ${abilities.backend}`}`;
   if (abilities.snapshots === 'instant' || !runs) return undefined;
-  return `${where} is on ${abilities.backend}, which has no instant snapshots for replicas and schedules: schedule backups, or use ${BETTER_POOL}`;
+  return `${where} is on ${abilities.backend}, which has no instant snapshots for ${abilities.replicates ? '' : 'replicas and '}schedules: schedule backups, or use ${BETTER_POOL}`;
 }
 
 /**
@@ -94,12 +103,14 @@ export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): 
   if (failed !== undefined) return failed;
   const { source } = vm.spec;
   // Only the host knows the hypervisor of a flake.
-  if (source.kind !== 'inline' || source.hypervisor === 'qemu' || volume.fsType === 'share') return undefined;
+  if (source.kind !== 'inline' || source.hypervisor === 'qemu' || holdsFiles(volume.fsType)) return undefined;
   return `pool ${volume.pool} of ${host?.name} is on ${abilities.backend}, and ${source.hypervisor} cannot copy the volumes of a running VM: stop the VM, or use qemu or ${BETTER_POOL}`;
 }
 
-function copyProblem(state: ClusterState, running: Vm | undefined, volume: VmVolume): string | undefined {
-  return running === undefined ? abilityProblem(state, volume, false) : liveCopyProblem(state, running, volume);
+function purposeProblem(state: ClusterState, { vm, purpose }: SnapshotSubject, volume: VmVolume, runs: boolean) {
+  if (purpose === 'replica') return replicaPoolProblem(state, vm, volume, runs);
+  if (!WORTH_A_COPY.includes(purpose)) return poolProblem(state, volume, runs);
+  return runs && vm !== undefined ? liveCopyProblem(state, vm, volume) : abilityProblem(state, volume, false);
 }
 
 function noVolumesText(vm: Vm | undefined): string {
@@ -118,7 +129,6 @@ export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): 
   if (volumes.length === 0) return noVolumesText(vm);
   const moving = vm === undefined ? changingPool(state, { volumes: [...volumes] }) : undefined;
   if (moving !== undefined) return `volume ${moving.name} moves to another pool: try again when that is done`;
-  const mayCopy = WORTH_A_COPY.includes(subject.purpose);
   for (const volume of volumes) {
     const { name, created, origin, place } = volume;
     if (!created) return `volume ${name} does not exist yet: its host creates it before the VM first starts`;
@@ -126,7 +136,7 @@ export function snapshotProblem(state: ClusterState, subject: SnapshotSubject): 
     if (origin !== undefined || (vm === undefined && jobFilling(state, volume.uid) !== undefined))
       return `volume ${name} is being restored: try again when that is done`;
     if (state.host(place?.hostId)?.reachable === false) return `its host ${place?.host} is unreachable`;
-    const problem = mayCopy ? copyProblem(state, runs ? vm : undefined, volume) : poolProblem(state, volume, runs);
+    const problem = purposeProblem(state, subject, volume, runs);
     if (problem !== undefined) return problem;
   }
   return undefined;

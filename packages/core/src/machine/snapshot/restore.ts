@@ -81,11 +81,13 @@ export function replacements(
     const part = partOf(snapshot, old);
     if (part === undefined) return [];
     // Drop the fields that describe the old volume's image.
-    const { former: _f, usedBytes: _u, problem: _p, growing: _g, missing: _m, mirror: _r, ...kept } = old;
+    const { former: _f, usedBytes: _u, problem: _p, growing: _g, missing: _m, mirror: _r, way: _w, ...kept } = old;
     const next: VmVolume = {
       ...withoutPoolMove(kept),
       uid: volumeUid(index, position),
       line: part.line,
+      // The snapshot may be of the image that the folder was unpacked from.
+      ...(old.fsType === 'folder' && { fsType: part.fsType, sizeMib: part.sizeMib }),
       writer: 0,
       place: { hostId: host.id, host: host.name, since: index },
       origin: { type: 'snapshot', snapshot: snapshot.id, uid: part.uid },

@@ -132,13 +132,14 @@ export function holderRecord(state: ClusterState, { holders }: Snapshot, hostId:
 }
 
 /** Applies `snapshotSeen`, in which a holder reports that it has lost the snapshot, or found it again. */
-export function applySnapshotSeen(tx: Transaction, { hostId, id, isThere }: SnapshotCommand<'snapshotSeen'>): Verdict {
+export function applySnapshotSeen(tx: Transaction, command: SnapshotCommand<'snapshotSeen'>): Verdict {
+  const { hostId, id, isThere, isUsedUp } = command;
   const snapshot = tx.state.table('snapshot').get(id);
   const holder = snapshot && holderRecord(tx.state, snapshot, hostId);
-  if (snapshot !== undefined && holder?.isView === true) {
+  if (snapshot !== undefined && holder !== undefined && (holder.isView ?? isUsedUp) === true) {
     // A view is a temporary image that QEMU serves. It always ends and never comes back, so its loss needs no warning.
     if (isThere || holder.missing === true) return unchanged();
-    putWithTargets(tx, withHolder(snapshot, { ...holder, missing: true }));
+    putWithTargets(tx, withHolder(snapshot, { ...holder, isView: true, missing: true }));
     return done();
   }
   if (snapshot === undefined || holder === undefined || holds(snapshot, hostId) === isThere) return unchanged();

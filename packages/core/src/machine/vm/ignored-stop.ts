@@ -2,9 +2,11 @@
  * Applies what follows from a guest that has ignored a stop. A stop, a restart or an update stays wanted, and happens
  * when the guest powers off. A move, a restore or a transfer is given up, so that it cannot surprise anybody later.
  */
+
 import { isLeaving, moveOf } from '../../model/move/move.ts';
 import { IGNORED_STOPS_SINCE, NOT_STOPPED, STOP_IGNORED, stopFirstText } from '../../model/vm/ignored-stop.ts';
 import type { Vm } from '../../model/vm/vm.ts';
+import { stopsForTransfer } from '../../model/volume/vm-data.ts';
 import { aboutVm } from '../about.ts';
 import { inForce } from '../in-force.ts';
 import { giveUp } from '../move/moving.ts';
@@ -32,7 +34,7 @@ function giveUpWork(tx: Transaction, vm: Vm): string | undefined {
     startAgain(tx, vm.name, message);
     return 'restore';
   }
-  if (vm.volumeTransfer === undefined) return undefined;
+  if (!stopsForTransfer(vm)) return undefined;
   endTransfer(tx, vm, clip(message, 512));
   return 'transfer of data';
 }

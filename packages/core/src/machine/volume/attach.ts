@@ -24,7 +24,7 @@ import {
 import type { DataPlace } from '../../model/volume/data-place.ts';
 import { dataPlaceText, volumeObstacle } from '../../model/volume/data-place-text.ts';
 import { placesOf, placeTypeOf, serves } from '../../model/volume/vm-data.ts';
-import { DEFAULT_POOL, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume/volume.ts';
+import { DEFAULT_POOL, holdsFiles, type StoredVolume, type VmVolume, volumeUid } from '../../model/volume/volume.ts';
 import { volumeNameFor } from '../../model/volume/volume-name.ts';
 import { busyRefusal } from '../activity/busy.ts';
 import { imageRefusal } from '../image/uses.ts';
@@ -356,7 +356,7 @@ function formerPlace(
 ): DataPlace | undefined {
   const isUnbuilt = vm.dataPlaces !== undefined && vm.status.evaluated === undefined;
   // A generated guest takes any other volume as a further disk.
-  const needsPlace = vm.spec.source.kind === 'flake' || fsType === 'share';
+  const needsPlace = vm.spec.source.kind === 'flake' || holdsFiles(fsType);
   if (declared === undefined || !isUnbuilt || !needsPlace || vm.adoptedAt !== undefined) return undefined;
   return { ...declared, ...(mountPoint !== undefined && { mountPoint }), type: placeTypeOf(fsType), fsType };
 }
@@ -367,7 +367,7 @@ function placeAdviceText(vm: Vm): string {
   const usable = dataPlaces.filter((place) => volumeObstacle(place, dataPlaces) === undefined);
   const mountPoints = usable.flatMap(({ mountPoint }) => mountPoint ?? []);
   return mountPoints.length === 0
-    ? `declare an image or a share in the directory of VM ${name}, and start it once`
+    ? `declare an image or a share in the configuration of VM ${name}, and start it once`
     : `give --mount one of ${mountPoints.join(', ')}, which VM ${name} declares`;
 }
 
@@ -382,11 +382,16 @@ function attachToPlace(tx: Transaction, vm: Vm, stored: StoredVolume, place: Dat
       place.path,
       others.map((one) => one.name),
     );
+  const wanted = old?.fsType ?? fileSystemOf(place);
   const refusal =
     takeOverRefusal(
       state,
       vm.name,
-      { name, sizeMib: stored.sizeMib, fsType: old?.fsType ?? fileSystemOf(place) },
+      {
+        name,
+        sizeMib: stored.sizeMib,
+        fsType: holdsFiles(wanted) && holdsFiles(stored.fsType) ? stored.fsType : wanted,
+      },
       stored.uid,
     ) ??
     // `extraVolumeRefusal` is called only for its message about the maximum number of volumes.
@@ -397,7 +402,11 @@ function attachToPlace(tx: Transaction, vm: Vm, stored: StoredVolume, place: Dat
     hostMismatchRefusal(state, withVolumes(vm, others), stored);
   if (refusal !== undefined) return refusal;
   const settings = old?.protection && { protection: old.protection };
-  const volume = { ...settings, ...toVmVolume(stored, { name }), declared: declarationOf(place) };
+  const volume = {
+    ...settings,
+    ...toVmVolume(stored, { name }),
+    declared: declarationOf(place, stored.declared?.isShared),
+  };
   const { dataPlaces = [] } = vm;
   const listed = dataPlaces.some(({ path }) => path === place.path)
     ? vm
@@ -425,7 +434,7 @@ export function applyVolumeAttach(tx: Transaction, command: VolumeCommand<'volum
     (placeFor(found.vm, command.as ?? stored.name, command.mountPoint) ??
       formerPlace(found.vm, stored, command.mountPoint));
   if (stored !== undefined && place !== undefined) return attachToPlace(tx, found.vm, stored, place);
-  if (fsType === 'share') {
+  if (holdsFiles(fsType)) {
     const wayOut = stored === undefined ? 'detach it first' : placeAdviceText(found.vm);
     return refused(found.vm, `volume ${uid} holds a share, and cannot be the disk of a guest: ${wayOut}`);
   }

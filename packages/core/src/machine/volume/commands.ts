@@ -6,12 +6,13 @@
 
 import { z } from 'zod';
 import { nameSchema } from '../../model/names.ts';
+import { since } from '../../model/since.ts';
 import { volumeSchema } from '../../model/vm/vm.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
-import { innerPathSchema, PLACES_MAX } from '../../model/volume/data-place.ts';
+import { PLACES_MAX, volumePathSchema } from '../../model/volume/data-place.ts';
 import { foundVolumeListSchema, keptVolumesSchema } from '../../model/volume/found-volumes.ts';
 import { protectionChangesSchema } from '../../model/volume/protection.ts';
-import { volumeSizeSchema, volumeUidSchema } from '../../model/volume/volume.ts';
+import { folderWaySchema, volumeSizeSchema, volumeUidSchema } from '../../model/volume/volume.ts';
 import { epoch, hostId, uid } from '../command-fields.ts';
 
 const counter = z.uint32();
@@ -42,8 +43,10 @@ export const VOLUME_COMMANDS = [
           uid: volumeUidSchema,
           epoch: z.int().min(0),
           usedBytes: z.int().min(0),
-          /** Set while the file system of a share has little space or few inodes left. */
+          /** From hosts of the last release. */
           isNearlyFull: z.literal(true).optional(),
+          /** Set for a folder, also if the log still knows it as the image of a share. */
+          way: since(9, 'omit', folderWaySchema.optional()),
           /** Set while the host finds no image of the volume. */
           missing: z.literal(true).optional(),
         }),
@@ -181,10 +184,14 @@ export const VOLUME_COMMANDS = [
     type: z.literal('vmAdoptVolumes'),
     name: vmNameSchema,
     /** `mib` is the size of an image or the content of a share, as the VM's host has measured it. */
-    places: z.array(z.strictObject({ path: innerPathSchema, mib: volumeSizeSchema })).max(PLACES_MAX),
+    places: z.array(z.strictObject({ path: volumePathSchema, mib: volumeSizeSchema })).max(PLACES_MAX),
     pool: nameSchema.optional(),
-    /** The size of each share's volume. */
+    /** Before format 9: the size of each share's image. */
     shareMib: volumeSizeSchema.optional(),
+    /** Whether others use these folders too. Default: only those that may be the host's are `shared`. */
+    use: since(9, 'refuse', z.enum(['shared', 'exclusive']).optional()),
+    /** In place of `places`: `all` of the guest's own places, or the `rest` that its host has not just refused. */
+    own: since(9, 'refuse', z.enum(['all', 'rest']).optional()),
   }),
   /** The host has converted all data of the transfer that began at `index`, or gives up with `failure`. */
   z.strictObject({
@@ -193,6 +200,16 @@ export const VOLUME_COMMANDS = [
     name: vmNameSchema,
     index: z.int(),
     failure: z.string().max(512).optional(),
+    /** For a transfer in place: the volume that has failed, or else the size of each. */
+    refused: since(9, 'omit', volumeUidSchema.optional()),
+    sizes: since(
+      9,
+      'omit',
+      z
+        .array(z.strictObject({ uid: volumeUidSchema, mib: volumeSizeSchema }))
+        .max(16)
+        .optional(),
+    ),
   }),
   /** A user enlarges a volume. Its VM may be running. */
   z.strictObject({ type: z.literal('volumeGrow'), uid: volumeUidSchema, sizeMib: volumeSizeSchema }),

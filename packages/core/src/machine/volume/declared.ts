@@ -6,8 +6,16 @@
 import type { Host } from '../../model/host/host.ts';
 import { poolEngine } from '../../model/mirror/mirror.ts';
 import { type Vm, VOLUMES_MAX, vmVolumes } from '../../model/vm/vm.ts';
-import { type DataPlace, type Declaration, isSamePlace, wantedMib } from '../../model/volume/data-place.ts';
+import {
+  type DataPlace,
+  type Declaration,
+  isBelow,
+  isInVmDirectory,
+  isSamePlace,
+  wantedMib,
+} from '../../model/volume/data-place.ts';
 import { dataPlacesText, volumeObstacle } from '../../model/volume/data-place-text.ts';
+import { isThinPool } from '../../model/volume/pool.ts';
 import { bindingPlaces, placesOf, serves } from '../../model/volume/vm-data.ts';
 import {
   DEFAULT_POOL,
@@ -24,10 +32,10 @@ import { quotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { withHome } from '../vm/data-places.ts';
-import { freeMib, moreRoomText, roomProblem } from './room.ts';
+import { failureProblem, freeMib, moreRoomText, roomProblem } from './room.ts';
 import { applyVolumeGrow } from './settings.ts';
 
-/** A share declares no size. Its volume gets this many MiB, or twice its content, if the pool can spare that. */
+/** Before format 9, a share gets an image of this many MiB, or twice its content, if the pool can spare that. */
 const DEFAULT_SHARE_MIB = 10_240;
 /**
  * A share's volume has at least `factor` times its content plus `mib`, which leaves space for the file system's own
@@ -41,6 +49,7 @@ const MAX_POOL_FRACTION = 1 / 8;
 export interface SizedPlace {
   readonly place: DataPlace;
   readonly mib: number;
+  readonly isShared?: boolean;
 }
 
 /** The minimum size of the volume for a share with this much content. */
@@ -54,13 +63,30 @@ function defaultShareMib(contentMib: number, poolFreeMib: number): number {
 }
 
 /** What a volume records about its place. */
-export function declarationOf({ path, mountPoint, label }: DataPlace): Declaration {
-  return { path, ...(mountPoint !== undefined && { mountPoint }), ...(label !== undefined && { label }) };
+export function declarationOf({ path, mountPoint, label }: DataPlace, isShared = false): Declaration {
+  return {
+    path,
+    ...(mountPoint !== undefined && { mountPoint }),
+    ...(label !== undefined && { label }),
+    ...(isShared && { isShared }),
+  };
 }
 
 /** The file system of the volume for a place. */
 export function fileSystemOf({ type, fsType }: DataPlace): VmVolume['fsType'] {
   return type === 'share' ? 'share' : (diskFileSystemSchema.safeParse(fsType).data ?? 'none');
+}
+
+/**
+ * The pool for the copies of a place. One in the same top-level directory is probably on the same file system, where
+ * nothing has to be copied twice.
+ */
+function nearestPool(host: Host, { path }: DataPlace): string {
+  const top = /^\/[^/]+/.exec(path)?.[0];
+  const near = (host.settings.pools ?? []).filter(
+    (one) => top !== undefined && isBelow(one.path, top) && one.mirror === undefined && !isThinPool(host, one.name),
+  );
+  return near.some(({ name }) => name === DEFAULT_POOL) ? DEFAULT_POOL : (near[0]?.name ?? DEFAULT_POOL);
 }
 
 /**
@@ -72,24 +98,25 @@ export function draftDeclared(
   vm: Vm,
   host: Host,
   places: readonly SizedPlace[],
-  {
-    pool = DEFAULT_POOL,
-    shareMib,
-  }: { readonly pool?: string | undefined; readonly shareMib?: number | undefined } = {},
+  { pool, shareMib }: { readonly pool?: string | undefined; readonly shareMib?: number | undefined } = {},
 ): VmVolume[] {
   const names = vmVolumes(vm).map(({ name }) => name);
   const neededMib = places.reduce((sum, { place, mib }) => sum + (place.type === 'share' ? minShareMib(mib) : mib), 0);
-  const spareMib = (freeMib(tx.state, host, pool) ?? 0) - neededMib;
-  return places.map(({ place, mib }) => {
+  const spareMib = (freeMib(tx.state, host, pool ?? DEFAULT_POOL) ?? 0) - neededMib;
+  const hasFolders = inForce(tx.state, 9);
+  return places.map(({ place, mib, isShared }) => {
     const name = volumeNameFor(place.path, names);
     names.push(name);
     return {
       uid: volumeUid(tx.index, tx.newVolumes++),
       name,
-      sizeMib: place.type === 'share' ? (shareMib ?? defaultShareMib(mib, spareMib)) : mib,
-      fsType: fileSystemOf(place),
-      pool,
-      declared: declarationOf(place),
+      sizeMib:
+        place.type === 'share' && !hasFolders
+          ? (shareMib ?? defaultShareMib(mib, spareMib))
+          : Math.max(1, isShared ? 1 : mib),
+      fsType: place.type === 'share' && hasFolders ? 'folder' : fileSystemOf(place),
+      pool: pool ?? nearestPool(host, place),
+      declared: declarationOf(place, isShared),
       place: { hostId: host.id, host: host.name, since: tx.index },
       created: false,
       writer: 0,
@@ -97,12 +124,13 @@ export function draftDeclared(
   });
 }
 
-/** Why a stored VM cannot get these further volumes on its host, with advice. Undefined if it can. */
+/** Why a stored VM cannot get these further volumes on its host, with advice. Undefined if it can. Data that stays in place needs no room. */
 export function declaredProblem(
   state: ClusterState,
   vm: Vm,
   host: Host,
   added: readonly VmVolume[],
+  isInPlace = false,
 ): string | undefined {
   const volumes = [...vmVolumes(vm), ...added];
   if (volumes.length > VOLUMES_MAX) return `a VM can have at most ${VOLUMES_MAX} volumes: name fewer paths`;
@@ -112,7 +140,9 @@ export function declaredProblem(
   // A pool without a figure for its free space does not exist on this host, so advice on making room would not help.
   if (added.some(({ pool }) => freeMib(state, host, pool) === undefined))
     return `${host.name} ${spaceProblem}: choose another --pool`;
-  if (spaceProblem !== undefined) return `${host.name} ${spaceProblem}: choose another --pool, ${moreRoomText(host)}`;
+  if (isInPlace && failureProblem(host, added) !== undefined) return `${host.name} ${spaceProblem}`;
+  if (spaceProblem !== undefined && !isInPlace)
+    return `${host.name} ${spaceProblem}: choose another --pool, ${moreRoomText(host)}`;
   const overQuota = quotaRefusal(state, vm, { ...vm, volumes }, 'get them');
   return overQuota?.ok === false ? overQuota.error.message : undefined;
 }
@@ -120,7 +150,8 @@ export function declaredProblem(
 /** Whether a place can get an empty volume automatically, because that is just what the runner would have created. */
 function isCreatable(place: DataPlace, all: readonly DataPlace[]): boolean {
   // `isOccupied`: the host already had something at this path.
-  if (place.isOccupied === true || volumeObstacle(place, all) !== undefined) return false;
+  if (place.isOccupied === true || !isInVmDirectory(place) || place.role !== undefined) return false;
+  if (volumeObstacle(place, all) !== undefined) return false;
   return place.type === 'share' || (place.sizeMib !== undefined && fileSystemOf(place) !== 'none');
 }
 

@@ -15,6 +15,7 @@ import { foundVolumesText, VOLUMES_DIFFER } from '../../model/volume/found-volum
 import {
   createdIndexOf,
   DEFAULT_POOL,
+  holdsFiles,
   lineOf,
   renamedVolume,
   type StoredVolume,
@@ -184,7 +185,7 @@ function draftFound(tx: Transaction, vm: Vm, found: readonly GuestVolume[], host
  * host does not know where the guest has mounted it.
  */
 function specOf(vm: Vm, { name, sizeMib, fsType, pool, declared }: VmVolume): Volume | [] {
-  if (declared !== undefined || fsType === 'share') return [];
+  if (declared !== undefined || holdsFiles(fsType)) return [];
   const old = volumeSpecs(vm.spec).find((one) => one.name === name);
   const oldPool = vmVolumes(vm).find((one) => one.name === name)?.pool;
   if (old?.fsType === fsType && oldPool === pool && old.sizeMib <= sizeMib) return old;

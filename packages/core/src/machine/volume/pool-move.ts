@@ -12,8 +12,9 @@ import { poolEngine } from '../../model/mirror/mirror.ts';
 import { TPM_VOLUME } from '../../model/vm/boot-limits.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { commandsText } from '../../model/vm/ways-around.ts';
-import { cannotReplicateLive, poolAbilities, poolNames } from '../../model/volume/pool.ts';
+import { cannotReplicateLive, namedHypervisor, poolAbilities, poolNames } from '../../model/volume/pool.ts';
 import type { PoolMove, VmVolume } from '../../model/volume/volume.ts';
+import { holdsFiles } from '../../model/volume/volume.ts';
 import { busyProblem } from '../activity/busy.ts';
 import { jobFilling } from '../backup/queue.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
@@ -55,7 +56,8 @@ function addVolumeEvent(
 
 /** Why only a stopped VM can move this volume; undefined when a running one can. */
 function whyOnlyStopped({ spec: { source }, status }: Vm, volume: VmVolume): string | undefined {
-  if (volume.fsType === 'share') return 'the host has a share mounted while its VM runs';
+  if (holdsFiles(volume.fsType) || volume.declared?.path.startsWith('/'))
+    return 'a folder, or an image outside the directory, changes its pool only at rest';
   if (volume.name === TPM_VOLUME.name) return 'the state of a TPM cannot move while its VM runs';
   // Only the host knows the hypervisor of a flake.
   if (source.kind === 'inline' && source.hypervisor !== 'qemu')
@@ -105,7 +107,7 @@ function replicaProblem(state: ClusterState, vm: Vm, host: Host, needed: Pick<Vm
   }
   if (vm.spec.maxLossSeconds === undefined) return undefined;
   const reasonPrefix = `VM ${vm.name} needs replicas for its --max-loss`;
-  if (cannotReplicateLive(host, pool))
+  if (cannotReplicateLive(host, pool, namedHypervisor(vm.spec)))
     return `${reasonPrefix}, and that pool has no instant snapshots: choose another pool, or remove the limit`;
   if ([...state.hosts()].some(canHoldReplicas)) return undefined;
   return `${reasonPrefix}, and no other host has a pool ${pool} for them: add one, or remove the limit`;

@@ -20,7 +20,9 @@ export function updateMountPoints(tx: Transaction, vm: Vm): Vm {
     if (place === undefined || vm.volumeTransfer !== undefined) continue;
     // The former path has no data now, so it must not keep the VM on its host.
     const others = (next.dataPlaces ?? []).filter((one) => !serves(volume, one) && one.path !== place.path);
-    const volumes = vmVolumes(next).map((one) => (one === volume ? { ...one, declared: declarationOf(place) } : one));
+    const volumes = vmVolumes(next).map((one) =>
+      one === volume ? { ...one, declared: declarationOf(place, one.declared?.isShared) } : one,
+    );
     next = { ...next, volumes, dataPlaces: [...others, place] };
     const message = `its build has ${place.path} instead of ${volume.declared?.path} at ${place.mountPoint}, and gets volume ${volume.name} there`;
     tx.event(aboutVm(vm.name), 'VolumeAttached', message);

@@ -13,7 +13,7 @@ import type { VmVolume } from '../../model/volume/volume.ts';
 import { busyProblem } from '../activity/busy.ts';
 import { dataQuotaRefusal, quotaRefusal } from '../project/quota.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
-import { poolProblem } from '../snapshot/request.ts';
+import { poolProblem, replicaPoolProblem } from '../snapshot/request.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -72,6 +72,7 @@ function mirrorGrowProblem({ peer }: VolumeMirror, volume: VmVolume, vm: Vm | un
 
 /** Why a volume cannot grow to this size now; undefined if it can. */
 function growProblem(state: ClusterState, { volume, vm }: OwnedVolume, sizeMib: number): string | undefined {
+  if (volume.fsType === 'folder') return 'it is a folder, which can take all free space of its file system';
   if (sizeMib < volume.sizeMib) {
     return `it has ${formatSizeMib(volume.sizeMib)}, and volumes never shrink: copy its data to a smaller one in the guest`;
   }
@@ -139,12 +140,18 @@ function settingsProblem(
   const replicates = (replicateSeconds ?? 0) > 0;
   if (replicates && vm === undefined) return 'only volumes of a VM are replicated: attach it first';
   if (replicates && vm?.spec.disposable === true) return `VM ${vm.name} is disposable, so its data is not kept`;
+  if ((replicates || snapshotSeconds) && volume.declared?.isShared)
+    return 'others use that folder too, so only backups have its files';
   const maxKept = maxRetained(retention ?? {});
   if (maxKept >= SNAPSHOTS_MAX)
     return `that keeps up to ${maxKept} snapshots, and a volume can have ${SNAPSHOTS_MAX - 1}`;
   // A replica is a snapshot of all volumes of the VM. Scheduled snapshots concern only this volume.
   const snapshotted = replicates && vm !== undefined ? vmVolumes(vm) : (snapshotSeconds ?? 0) > 0 ? [volume] : [];
-  return snapshotted.map((one) => (one.created ? poolProblem(state, one, vm !== undefined) : undefined)).find(Boolean);
+  const problemOf = (one: VmVolume) =>
+    replicates && !(one === volume && snapshotSeconds)
+      ? replicaPoolProblem(state, vm, one, true)
+      : poolProblem(state, one, vm !== undefined);
+  return snapshotted.map((one) => (one.created ? problemOf(one) : undefined)).find(Boolean);
 }
 
 /** Applies `volumeSet`. In `changes`, an absent value keeps a setting, and null resets it to its default. */

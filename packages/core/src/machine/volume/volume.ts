@@ -9,7 +9,8 @@ import { NONE } from '../../base/none.ts';
 import type { Host } from '../../model/host/host.ts';
 import { startImages } from '../../model/image/image-uses.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { type VmVolume, volumeUid } from '../../model/volume/volume.ts';
+import type { FolderWay } from '../../model/volume/volume.ts';
+import { folderMib, holdsFiles, type VmVolume, volumeUid } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { busyRefusal } from '../activity/busy.ts';
 import { imageRefusal } from '../image/uses.ts';
@@ -48,6 +49,11 @@ export function applyVolumesCreated(tx: Transaction, command: VolumeCommand<'vol
   return done();
 }
 
+/** What the report about a folder changes. The image of a share is a folder from its first such report on. */
+function folderFields(volume: VmVolume, way: FolderWay, usedBytes: number): Partial<VmVolume> {
+  return holdsFiles(volume.fsType) ? { fsType: 'folder', way, sizeMib: folderMib(volume, usedBytes) } : {};
+}
+
 /** Applies the report about one volume; false when it is about a volume elsewhere, or contains nothing new. */
 function applyReport(tx: Transaction, host: Host, report: VolumeCommand<'volumeReport'>['reports'][number]): boolean {
   const found = volumeOf(tx.state, report.uid);
@@ -62,10 +68,12 @@ function applyReport(tx: Transaction, host: Host, report: VolumeCommand<'volumeR
     writer: Math.max(volume.writer, report.epoch),
     usedBytes: report.usedBytes,
     ...(report.isNearlyFull && { isNearlyFull: report.isNearlyFull }),
+    ...(report.way && folderFields(volume, report.way, report.usedBytes)),
     ...(report.missing && { missing: report.missing }),
     ...(hasRejoined ? { place: { ...place, hostId: host.id, since: tx.index } } : {}),
   };
-  const hasSameNumbers = next.writer === volume.writer && next.usedBytes === volume.usedBytes;
+  const hasSameNumbers =
+    next.writer === volume.writer && next.usedBytes === volume.usedBytes && (report.way ?? volume.way) === volume.way;
   if (!hasRejoined && hasSameNumbers && next.missing === volume.missing && next.isNearlyFull === volume.isNearlyFull)
     return false;
   const withReport = <T extends VmVolume>({ missing: _, isNearlyFull: _full, ...rest }: T) => ({ ...rest, ...next });

@@ -103,7 +103,7 @@ function backupStatus(state: ClusterState, vm: Vm, wallMs: number): Copy | undef
   const { good } = backupsOf(vm);
   const newest = { atMs: good[0]?.atMs ?? null, isCurrent: false, ...damagedTargetProblem(state, good[0]?.target) };
   const table = state.table('backupschedule');
-  const schedules = table.size === 0 ? [] : [...table.all()].filter((one) => selects(one, vm));
+  const schedules = table.size === 0 ? [] : [...table.all()].filter((one) => selects(state, one, vm));
   const [worst] = schedules
     .map((schedule) => {
       const last = good.find(({ target }) => target === schedule.settings.target);

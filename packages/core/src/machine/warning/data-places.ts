@@ -1,23 +1,12 @@
 /** Warnings about the disk images and shares that a guest's own configuration declares. */
 
 import { formatSizeMib } from '../../model/quantity.ts';
-import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { busyProblem } from '../activity/busy.ts';
 import type { ClusterState } from '../state/state.ts';
 import { outgrownVolumes } from '../volume/declared.ts';
 import { growRefusal } from '../volume/settings.ts';
-
-/**
- * Returns a warning if a share that became a volume is nearly full. The share had no size limit before, so its user may
- * not be watching it.
- */
-export function fullShareProblem(vm: Vm): string | undefined {
-  const full = vmVolumes(vm).find(({ isNearlyFull }) => isNearlyFull);
-  if (full === undefined) return undefined;
-  const size = formatSizeMib(full.sizeMib);
-  return `its share ${full.declared?.path} has nearly filled its ${size}: run \`n3xctl volume grow ${vm.name}/${full.name} +${size}\``;
-}
 
 /** Returns a warning if a VM is configured to fail over, but has data that binds it to its host. */
 export function unprotectedProblem(vm: Vm): string | undefined {

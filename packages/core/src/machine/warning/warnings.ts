@@ -45,7 +45,7 @@ import { effectiveStatus } from '../vm/effective.ts';
 import { maintenanceProblems } from './backup-maintenance.ts';
 import { comparisonProblems } from './comparisons.ts';
 import { copiesOf } from './copies.ts';
-import { fullShareProblem, notGrownProblem, unprotectedProblem } from './data-places.ts';
+import { notGrownProblem, unprotectedProblem } from './data-places.ts';
 import { deployProblems } from './deploys.ts';
 import { certificateExpiries, keyExpiries } from './expiries.ts';
 import { followProblems } from './follows.ts';
@@ -392,8 +392,6 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   }
   const gaps = backupGapProblem(state, vm);
   if (gaps !== undefined) found.push(warning(vm, 'gaps', 'BackupPartial', gaps));
-  const full = fullShareProblem(vm);
-  if (full !== undefined) found.push(warning(vm, 'share', 'ShareFull', full));
   const small = notGrownProblem(state, vm);
   if (small !== undefined) found.push(warning(vm, 'size', 'DiskNotGrown', small));
   const unprotected = unprotectedProblem(vm);

@@ -371,6 +371,8 @@ export const vmSchema = z.strictObject({
   detachedPaths: z.array(placePathSchema).optional(),
   /** Set while its host converts its `dataPlaces` into volumes, or back. */
   volumeTransfer: volumeTransferSchema.optional(),
+  /** The places that its host has refused to make volumes of, and when. n3x does not try them again by itself for a while. */
+  refusedPlaces: z.array(z.strictObject({ path: placePathSchema, atMs: z.number(), message: z.string() })).optional(),
   /** Why the last transfer has failed, and the Raft index of its request. */
   transferFailure: z.strictObject({ index: z.int().min(1), message: z.string().max(512) }).optional(),
   /**

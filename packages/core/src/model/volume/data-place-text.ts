@@ -5,8 +5,8 @@
 
 import { firstFew } from '../../base/first-few.ts';
 import { pastedWord } from '../../base/shell-word.ts';
-import { type DataPlace, innerPathSchema, isBelow, isInVmDirectory, isOnDisk } from './data-place.ts';
-import { bindingPlaces, placesOf, unsavedPlaces, type VmData } from './vm-data.ts';
+import { type DataPlace, isBelow, isInVmDirectory, volumePathSchema } from './data-place.ts';
+import { bindingPlaces, isSharedFolder, placesOf, unsavedPlaces, type VmData } from './vm-data.ts';
 
 /** Maximum number of places that a message names. */
 const NAMED_MAX = 3;
@@ -19,7 +19,13 @@ const OBSTACLES: Readonly<Record<NonNullable<DataPlace['obstacle']>, string>> = 
   format: 'is not a raw image',
   script: 'is used by the script microvm.preStart',
   scratch: 'is deleted at each start',
-  mounts: 'needs a host on which n3xd runs as root and has loop devices',
+  mounts: 'needs a host on which n3xd runs as root',
+};
+
+const FOREIGN: Partial<Record<NonNullable<DataPlace['role']>, string>> = {
+  system: "belongs to the host's system",
+  secrets: 'holds secrets of the host',
+  store: "is the host's Nix store",
 };
 
 /** A place as a noun, such as `the image var.img`. */
@@ -33,6 +39,12 @@ export function dataPlacesText(places: readonly DataPlace[]): string {
   return firstFew(places.map(dataPlaceText), NAMED_MAX);
 }
 
+function outsideObstacle({ role, isRemote }: DataPlace): string | undefined {
+  // Hosts report roles from command format 9 on.
+  if (role === undefined) return "is outside the VM's directory, which needs this version of n3x on all hosts";
+  return isRemote === true ? 'is on a network file system' : FOREIGN[role];
+}
+
 /**
  * Says why a place cannot become a volume, as a clause to follow the place's name. Undefined if it can. `all` are the
  * places of its VM.
@@ -41,31 +53,46 @@ export function volumeObstacle(place: DataPlace, all: readonly DataPlace[]): str
   const { type, path, readOnly, obstacle } = place;
   if (type === 'unknown' || type === 'other') return 'is not in microvm.volumes or microvm.shares';
   if (isBelow(path, '/dev')) return 'is a block device';
-  if (!isInVmDirectory(place)) return "is outside the VM's directory";
   if (readOnly === true) return 'is read-only';
+  const outside = isInVmDirectory(place) ? undefined : outsideObstacle(place);
+  if (outside !== undefined) return outside;
   if (obstacle !== undefined) return OBSTACLES[obstacle];
-  if (RESERVED.test(path) || !innerPathSchema.safeParse(path).success) return 'has a name that n3x reserves';
+  if (RESERVED.test(path) || !volumePathSchema.safeParse(path).success) return 'has a name that n3x reserves';
   const nested = all.find((one) => one !== place && (isBelow(one.path, path) || isBelow(path, one.path)));
   return nested && `overlaps ${dataPlaceText(nested)}`;
 }
 
-/** Whether a user could move the data of a place into the VM's directory. */
-export function canMoveIn(place: DataPlace): boolean {
-  return isOnDisk(place) && !isInVmDirectory(place) && !isBelow(place.path, '/dev');
+/** The places without a volume that n3x takes over without being told their names. */
+export function ownPlaces(vm: VmData): DataPlace[] {
+  return bindingPlaces(vm).filter(
+    (place) =>
+      (place.role ?? 'own') === 'own' &&
+      !isSharedFolder(vm, place) &&
+      volumeObstacle(place, placesOf(vm)) === undefined,
+  );
 }
+
+/** Why the host has last refused to make a volume of a place, with advice. */
+export function refusalOf({ refusedPlaces }: VmData, { path }: DataPlace): string | undefined {
+  return refusedPlaces?.find((one) => one.path === path)?.message;
+}
+
+/** Says what `volume adopt` does with a folder that may be the host's. */
+export const HOST_FOLDER_TEXT =
+  'That backs it up. If only this guest uses it, add --exclusive, and it moves with the VM';
 
 /** Returns advice on what to do about a place that only the VM's host has. */
 export function placeAdvice(vm: VmData & Named, place: DataPlace): string {
   const update = `n3xctl vm update ${vm.memberOf?.set ?? vm.name}`;
   if (place.type === 'unknown' && vm.status.evaluated === undefined) return 'its first build shows which it has';
   if (place.type === 'unknown') return `\`${update} --rebuild\` finds out which it has`;
+  const adopt = `\`n3xctl volume adopt ${vm.name} ${pastedWord(place.path)}`;
+  if (isSharedFolder(vm, place)) return `others use that folder too. If they no longer do, run ${adopt} --exclusive\``;
   if (volumeObstacle(place, placesOf(vm)) === undefined)
-    return `run \`n3xctl volume adopt ${vm.name}${place.type === 'share' ? ` ${pastedWord(place.path)}` : ''}\``;
+    return refusalOf(vm, place) ?? `run ${adopt}\`${place.role === 'host' ? `. ${HOST_FOLDER_TEXT}` : ''}`;
+  if (place.role === 'system') return 'share a folder that is only for this guest instead, or make the share read-only';
   const paths = [...(vm.spec.sharedStorage ?? []), place.path].map((path) => `--shared-storage ${pastedWord(path)}`);
-  const sharing = `\`${update} ${paths.join(' ')}\``;
-  return canMoveIn(place) && place.isRemote !== true
-    ? `move it into the VM's directory. Only if all hosts mount that path from one server, run ${sharing}`
-    : `change it in the configuration, or, if the other hosts have the same data, run ${sharing}`;
+  return `change it in the configuration, or, if all hosts mount that path from one server, run \`${update} ${paths.join(' ')}\``;
 }
 
 /** Says how a guest grows the file system of an image itself. */
@@ -76,7 +103,7 @@ export function autoResizeText({ mountPoint }: DataPlace): string {
 /** Says why `volume adopt` leaves these shares as they are, and how to take them. */
 export function unnamedSharesText({ name }: Named, shares: readonly DataPlace[]): string {
   const paths = shares.map(({ path }) => pastedWord(path)).join(' ');
-  return `a share is taken only by its name, because the host then sees its files only while the guest runs. If the host does not use ${dataPlacesText(shares)}, run \`n3xctl volume adopt ${name} ${paths}\``;
+  return `${dataPlacesText(shares)} may be the host's, so n3x takes that only by its name: run \`n3xctl volume adopt ${name} ${paths}\`. ${HOST_FOLDER_TEXT}`;
 }
 
 interface Named {
@@ -104,7 +131,9 @@ export function hostBoundText(vm: VmData & Named): string | undefined {
  */
 export function unsavedText(vm: VmData & Named): string {
   // Finds a place that keeps the VM on its host, and that is still unknown or can become a volume.
-  const fixable = bindingPlaces(vm).find((one) => one.type === 'unknown' || !volumeObstacle(one, placesOf(vm)));
+  const fixable = bindingPlaces(vm).find(
+    (one) => one.type === 'unknown' || !(isSharedFolder(vm, one) || volumeObstacle(one, placesOf(vm))),
+  );
   const wayOut = fixable === undefined ? 'back that up by other means' : placeAdvice(vm, fixable);
   return `keeps data outside of volumes, in ${dataPlacesText(unsavedPlaces(vm))}: ${wayOut}`;
 }

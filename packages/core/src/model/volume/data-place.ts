@@ -18,6 +18,14 @@ export const placePathSchema = z
 /** A path in a VM's directory. No part of it begins with a dot, so it cannot lead outside. */
 export const innerPathSchema = placePathSchema.regex(/^[^./][^/]*(?:\/[^./][^/]*)*$/);
 
+/** The path of a volume's place: an {@link innerPathSchema}, or an absolute path without `.` and `..`. */
+export const volumePathSchema = since(
+  9,
+  'refuse',
+  placePathSchema.regex(/^(?:[^./][^/]*(?:\/[^./][^/]*)*|(?:\/(?!\.\.?(?:\/|$))[^/]+)+)$/),
+  (path) => path.startsWith('/'),
+);
+
 /** Maximum length of the reason why an image has not grown. */
 export const NOT_GROWN_MAX = 512;
 
@@ -43,9 +51,11 @@ export const dataPlaceSchema = z.strictObject({
   label: labelSchema,
   /**
    * Why the place cannot become a volume. `format`: it is not a raw image. `script`: the runner's `preStart` names it.
-   * `scratch`: that script deletes it, and it holds the store's overlay. `mounts`: its host cannot mount volumes.
+   * `scratch`: that script deletes it, and it holds the store's overlay. `mounts`: its n3xd is not root.
    */
   obstacle: z.enum(['format', 'script', 'scratch', 'mounts']).optional(),
+  /** Whose a writable place is; see `place-role.ts`. Absent for the guest's own data in the VM's directory. */
+  role: since(9, 'omit', z.enum(['own', 'host', 'system', 'journal', 'secrets', 'store']).optional()),
   /** Set if the host had something at this path when it installed the build. For a writable share: if it has files. */
   isOccupied: z.literal(true).optional(),
   /** Set if the path is on a network file system, so that other hosts may have the same data there. */
@@ -70,9 +80,14 @@ export const UNKNOWN_PLACE: DataPlace = { type: 'unknown', path: '?' };
  * and not by the VM's spec.
  */
 export const declarationSchema = z.strictObject({
-  path: innerPathSchema,
+  path: volumePathSchema,
   mountPoint: placePathSchema.optional(),
   label: labelSchema,
+  /**
+   * Set for a folder that the host or another guest also uses. Only backups have its files. n3x never moves, replaces or
+   * deletes it, so it keeps its VM on the host.
+   */
+  isShared: since(9, 'refuse', z.literal(true).optional()),
 });
 /** The place that a volume serves. */
 export type Declaration = z.infer<typeof declarationSchema>;

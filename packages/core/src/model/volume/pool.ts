@@ -46,6 +46,8 @@ export const poolAbilitiesSchema = z.strictObject({
   snapshots: z.enum(['instant', 'copy', 'none']),
   /** Whether it knows what has changed since a snapshot without reading the data. */
   changes: z.boolean(),
+  /** Set if its snapshots are copies, and its host replicates running guests all the same. */
+  replicates: since(9, 'omit', z.literal(true).optional()),
   /** Why it can do less than others, or nothing at all. */
   note: z.string().max(256).optional(),
 });
@@ -201,8 +203,17 @@ export function isPoolVolatile({ facts }: Pools, pool: string): boolean {
 export const VOLATILE_TEXT =
   'it is in memory, so a reboot deletes its volumes: put it on a disk, or set allow_tmpfs for it in the configuration of n3xd';
 
-/** Whether a pool is known to be unable to replicate a running VM: it has neither instant snapshots nor a mirror. */
-export function cannotReplicateLive(host: Pools, pool: string): boolean {
+/**
+ * Whether a pool is known to be unable to replicate the disks of a running VM. Without instant snapshots or a mirror,
+ * that takes QEMU. `hypervisor` is undefined for a flake, whose hypervisor only its host knows.
+ */
+export function cannotReplicateLive(host: Pools, pool: string, hypervisor: string | undefined): boolean {
   if (host.settings.pools?.find(({ name }) => name === pool)?.mirror !== undefined) return false;
-  return (poolAbilities(host, pool)?.snapshots ?? 'instant') !== 'instant';
+  const { snapshots = 'instant', replicates } = poolAbilities(host, pool) ?? {};
+  return snapshots !== 'instant' && !(replicates === true && (hypervisor ?? 'qemu') === 'qemu');
+}
+
+/** The hypervisor that a spec names. */
+export function namedHypervisor({ source }: { readonly source: { kind: string; hypervisor?: string } }) {
+  return source.hypervisor;
 }

@@ -5,10 +5,12 @@
  * A new build can change the host path behind a guest's mount point. The volume is then reassigned to the new path, so
  * that the guest does not boot with empty storage.
  */
+
 import type { DataPlace } from './data-place.ts';
 import { volumeObstacle } from './data-place-text.ts';
 import { placeTypeOf, serves } from './vm-data.ts';
 import type { VmVolume } from './volume.ts';
+import { holdsFiles } from './volume.ts';
 
 type Volume = Pick<VmVolume, 'declared' | 'fsType'>;
 
@@ -30,7 +32,7 @@ export function successorOf(
 export function canServe({ fsType }: Volume, place: DataPlace, places: readonly DataPlace[]): boolean {
   if (place.type !== placeTypeOf(fsType) || volumeObstacle(place, places) !== undefined) return false;
   // The file systems must match only if both the volume and the place name one.
-  return fsType === 'share' || fsType === 'none' || fsType === (place.fsType ?? fsType);
+  return holdsFiles(fsType) || fsType === 'none' || fsType === (place.fsType ?? fsType);
 }
 
 /**

@@ -8,9 +8,10 @@
 import { isDisposableSpec, type Vm, type VmSpec, vmVolumes } from '../vm/vm.ts';
 import { type DataPlace, isBelow, isInVmDirectory, UNKNOWN_PLACE } from './data-place.ts';
 import type { DeclaredVolume, VmVolume } from './volume.ts';
+import { holdsFiles } from './volume.ts';
 
 /** The parts of a VM that say where its data is. */
-export type VmData = Pick<Vm, 'spec' | 'status' | 'dataPlaces' | 'volumes' | 'volumeTransfer'>;
+export type VmData = Pick<Vm, 'spec' | 'status' | 'dataPlaces' | 'volumes' | 'volumeTransfer' | 'refusedPlaces'>;
 
 /**
  * What happens to a place when its VM changes hosts. `volume`: it moves with the VM. `host`: only this host has it.
@@ -39,7 +40,7 @@ export function declarationsOf(vm: Pick<Vm, 'volumes'>): DeclaredVolume[] {
 
 /** The type of place that a volume with this file system can serve. */
 export function placeTypeOf(fsType: VmVolume['fsType']): 'share' | 'image' {
-  return fsType === 'share' ? 'share' : 'image';
+  return holdsFiles(fsType) ? 'share' : 'image';
 }
 
 /** Whether a volume provides the storage for a place. */
@@ -79,8 +80,9 @@ export function storageOf(vm: VmData, place: DataPlace): PlaceStorage {
   const volume = vmVolumes(vm).find((one) => serves(one, place));
   // While data is transferred between the VM's directory and the volume, it counts as being only on this host.
   if (volume !== undefined) return vm.volumeTransfer?.volumes.includes(volume.uid) === true ? 'host' : 'volume';
-  // A read-only place inside the VM's directory still counts, because another host has nothing of that directory.
-  if (place.obstacle === 'scratch' || (place.readOnly === true && !isInVmDirectory(place))) return 'none';
+  if (place.obstacle === 'scratch' || place.role === 'journal' || place.role === 'store') return 'none';
+  // An input inside the VM's directory still counts, because another host has nothing of that directory.
+  if ((place.readOnly === true || place.role === 'secrets') && !isInVmDirectory(place)) return 'none';
   return isOnSharedStorage(vm.spec, place) ? 'shared' : 'host';
 }
 
@@ -89,9 +91,20 @@ export function unsavedPlaces(vm: VmData): DataPlace[] {
   return placesOf(vm).filter((place) => ['host', 'shared'].includes(storageOf(vm, place)));
 }
 
+/** Whether a place has a volume, but the host or another guest uses that folder too. */
+export function isSharedFolder(vm: Pick<Vm, 'volumes'>, place: DataPlace): boolean {
+  return vmVolumes(vm).some((one) => one.declared?.isShared === true && serves(one, place));
+}
+
 /** The places that keep a VM on its host. */
 export function bindingPlaces(vm: VmData): DataPlace[] {
-  return vm.spec.disposable === true ? [] : placesOf(vm).filter((place) => storageOf(vm, place) === 'host');
+  if (vm.spec.disposable === true) return [];
+  return placesOf(vm).filter((place) => storageOf(vm, place) === 'host' || isSharedFolder(vm, place));
+}
+
+/** Whether a VM's guest must be stopped for the transfer of its data. */
+export function stopsForTransfer({ volumeTransfer }: Pick<Vm, 'volumeTransfer'>): boolean {
+  return volumeTransfer !== undefined && volumeTransfer.isInPlace !== true;
 }
 
 /** Whether a VM has data that cannot follow it to another host. */

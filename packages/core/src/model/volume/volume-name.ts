@@ -4,11 +4,12 @@ import { nameSchema } from '../names.ts';
 const STEM_MAX = 24;
 
 /**
- * Derives a volume name from a path in a VM's directory: `var` for `var.img`. Appends a number if the name is in
+ * Derives a volume name from a place's path: `var` for `var.img` and for `/persist/var`. Appends a number if the name is in
  * `taken`.
  */
 export function volumeNameFor(path: string, taken: readonly string[] = []): string {
   const words = path
+    .replace(/^\/(?:.*\/)?/, '')
     .toLowerCase()
     .replace(/\.(?:img|raw)$/, '')
     .match(/[a-z0-9]+/g);

@@ -8,6 +8,7 @@ import { z } from 'zod';
 import { volumeMirrorSchema } from '../mirror/mirror.ts';
 import { moveFailureSchema } from '../move/move.ts';
 import { nameSchema } from '../names.ts';
+import { since } from '../since.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
 import { type Declaration, declarationSchema } from './data-place.ts';
 import { protectionSchema } from './protection.ts';
@@ -18,13 +19,28 @@ export const DEFAULT_POOL = 'default';
 /** File systems of a guest's disk. With `none`, the guest decides what is on it. */
 export const diskFileSystemSchema = z.enum(['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'none']);
 /**
- * File systems that a volume may have. `share` is an ext4 that the host mounts and shares. A volume never changes its
- * file system, and no spec can ask for `share`. So a guest never writes blocks that the host's kernel then reads.
+ * What a volume holds: a disk with one of these file systems, or the files of a share. That is a `folder`, or in data of
+ * earlier releases a `share`: an ext4 image, which its host unpacks into a folder. No spec can ask for these two.
  */
-export const fileSystemSchema = z.enum([...diskFileSystemSchema.options, 'share']);
+export const fileSystemSchema = since(9, 'refuse', z.enum([...diskFileSystemSchema.options, 'share', 'folder']), [
+  'folder',
+]);
 export type FileSystem = z.infer<typeof fileSystemSchema>;
 
-/** Size of a volume in MiB. */
+/** Whether a volume holds the files of a share, and no disk. */
+export function holdsFiles(fsType: string | undefined): fsType is 'share' | 'folder' {
+  return fsType === 'share' || fsType === 'folder';
+}
+
+/**
+ * How a host gets a folder at one moment. `btrfs` and `zfs`: by a snapshot of its file system. `reflinks` and `copy`: by
+ * a second tree in the pool, which shares the folder's blocks or takes as much space again.
+ */
+export const folderWaySchema = z.enum(['btrfs', 'zfs', 'reflinks', 'copy']);
+/** How a host gets a folder at one moment. */
+export type FolderWay = z.infer<typeof folderWaySchema>;
+
+/** Size of a volume in MiB. A folder has no limit, and its size follows its content. */
 export const volumeSizeSchema = z
   .int()
   .min(1)
@@ -117,8 +133,10 @@ const commonVolumeFields = {
   writer: z.int().min(0),
   /** Disk space it uses on its host, in bytes, as last reported. */
   usedBytes: z.int().min(0).optional(),
-  /** Set while the file system of a share has little space or few inodes left, as last reported. */
+  /** Set by hosts of the last release while the image of a share is nearly full. */
   isNearlyFull: z.literal(true).optional(),
+  /** For a folder, as last reported. */
+  way: folderWaySchema.optional(),
   /** Set while its host finds no image of it in a pool that works. */
   missing: z.literal(true).optional(),
   /** The identity of its history; see {@link lineOf}. Absent when that is its uid. */
@@ -158,15 +176,19 @@ export const declaredVolumeSchema = vmVolumeSchema
 /** What is needed to create a declared volume. */
 export type DeclaredVolume = z.infer<typeof declaredVolumeSchema>;
 
-/** A transfer of data between a VM's directory and its volumes. The guest is stopped meanwhile. */
+/** A transfer of data between a VM's places and its volumes. */
 export const volumeTransferSchema = z.strictObject({
   /** `adopt`: into the volumes. `release`: back into the directory. */
   type: z.enum(['adopt', 'release']),
   /** Raft index of the request. */
   index: z.int().min(1),
   volumes: z.array(volumeUidSchema),
+  /** Set if the data stays where it lies, and the guest runs on. Otherwise the guest is stopped meanwhile. */
+  isInPlace: z.literal(true).optional(),
+  /** Set if a user has said that nobody else uses these folders. */
+  isExclusive: z.literal(true).optional(),
 });
-/** A transfer of data between a VM's directory and its volumes. */
+/** A transfer of data between a VM's places and its volumes. */
 export type VolumeTransfer = z.infer<typeof volumeTransferSchema>;
 
 /** The reason in the status of a VM whose guest is stopped for a transfer. */
@@ -248,11 +270,11 @@ export interface AttachedVolume extends HostVolume {
 /**
  * Longest label by file system: mke2fs(8), mkfs.xfs(8), mkfs.btrfs(8). None for vfat, whose labels are upper case only.
  */
-const LABEL_LENGTH_MAX = { ext2: 16, ext3: 16, ext4: 16, xfs: 12, btrfs: 255, vfat: 0, none: 0, share: 0 } as const;
+const LABEL_LENGTH_MAX: Partial<Record<FileSystem, number>> = { ext2: 16, ext3: 16, ext4: 16, xfs: 12, btrfs: 255 };
 
 /** The file system label of a volume; undefined when its name is too long for one. */
 export function fileSystemLabel(name: string, fsType: FileSystem): string | undefined {
-  return name.length <= LABEL_LENGTH_MAX[fsType] ? name : undefined;
+  return name.length <= (LABEL_LENGTH_MAX[fsType] ?? 0) ? name : undefined;
 }
 
 /** Smallest size in MiB that mkfs.xfs (since xfsprogs 5.19) and mkfs.btrfs accept. */
@@ -305,6 +327,11 @@ export function createdIndexOf(uid: string): number {
 export function usedMib({ usedBytes, sizeMib, origin }: Pick<VmVolume, 'usedBytes' | 'sizeMib' | 'origin'>): number {
   const expected = origin?.type === 'outside' ? origin.dataMib : undefined;
   return Math.min(sizeMib, expected ?? Math.ceil((usedBytes ?? Number.POSITIVE_INFINITY) / 1_048_576));
+}
+
+/** The size of a folder with this much content. A shared one takes no room in a pool, because n3x never copies it there. */
+export function folderMib({ declared }: Pick<VmVolume, 'declared'>, usedBytes: number): number {
+  return declared?.isShared === true ? 1 : Math.min(64 * 1_048_576, Math.max(1, Math.ceil(usedBytes / 1_048_576)));
 }
 
 /** Whether a host other than this one has, or may have, its data. */

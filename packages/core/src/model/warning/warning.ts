@@ -56,7 +56,6 @@ export const WARNING_CODES = {
   VmLost: 'error',
   VmEmulated: 'warning',
   ForeignRunner: 'warning',
-  ShareFull: 'warning',
   DataUnprotected: 'warning',
   DiskNotGrown: 'warning',
   Collides: 'warning',

@@ -8,6 +8,7 @@
  *
  * Whoever needs the image flattens it. By then the base is usually deleted, and the changes are written into its file.
  */
+
 import { join } from 'node:path';
 import { z } from 'zod';
 import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';
@@ -16,6 +17,7 @@ import { chmod, link, lstat, mkdir, rename, rm, rmdir } from '../../../base/disk
 import { exists, readJsonFile, unlessMissing } from '../../../base/files.ts';
 import { type ByteRange, IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { ImageReader, PooledImage } from '../pools/snapshot-images.ts';
+import { requireRoomIn } from '../volumes/site-moves.ts';
 import { ImageFile } from './image-file.ts';
 import { cutAtMultiples, intersect, span, union, without } from './ranges.ts';
 
@@ -95,6 +97,12 @@ export async function flatten(image: PooledImage): Promise<void> {
     if ((await lstat(fileOf(lower))).nlink > 1) {
       const clone = inFolder(image, 'clone');
       await mkdir(clone.directory, { recursive: true });
+      if ((await driver.abilities()).snapshots === 'copy')
+        await requireRoomIn(
+          clone.directory,
+          (await driver.size(lower.directory))?.usedBytes ?? 0,
+          'the copy of a snapshot',
+        );
       await driver.clone({ from: lower.directory, to: clone.directory });
       await rename(fileOf(clone), fileOf(lower));
     }

@@ -6,6 +6,8 @@
  *     read    blocks, with the target's digests   blocks   the bytes that differ, a verdict per block, and a digest
  *     close                                       closed   the source still allows the copy, and nothing has changed
  *
+ * A folder is answered with `folder`. Each `rsync` then begins a run of that program, whose data goes in `bytes`.
+ *
  * The base is an older snapshot that the target has. The source may send a `refusal` in place of any answer.
  * Both sides send keep-alive frames while they work on their disks.
  */
@@ -52,6 +54,9 @@ export const KIND = {
   close: 22,
   closed: 23,
   live: 24,
+  folder: 25,
+  rsync: 26,
+  bytes: 27,
 } as const;
 /** What the source says about a block. Only the bytes of a `data` block are sent. */
 export const VERDICT = { same: 0, zero: 1, data: 2 } as const;
@@ -60,6 +65,11 @@ const bytesSchema = z.int().min(0);
 /** One volume in one snapshot. */
 export const partRefSchema = z.object({ snapshot: snapshotIdSchema, uid: volumeUidSchema });
 const rangesSchema = z.array(z.object({ offset: bytesSchema, length: bytesSchema.min(1) })).max(MAP_RANGES);
+
+/** What a volume's `stamp.json` says about it. Absent unless the image is a volume. */
+const stampSchema = z
+  .object({ name: z.string().max(255), sizeMib: volumeSizeSchema, fsType: fileSystemSchema, epoch: z.int().min(0) })
+  .optional();
 
 const SCHEMAS = {
   open: z.object({
@@ -76,6 +86,7 @@ const SCHEMAS = {
     base: partRefSchema.optional(),
     /** Set if the target will read only the changes since that snapshot, provided that the source knows them. */
     trustsBase: z.literal(true).optional(),
+    isFolder: z.literal(true).optional(),
     /** Key for the digests of this stream. */
     key: z.hex().length(2 * BLOCK_DIGEST_BYTES),
   }),
@@ -83,13 +94,12 @@ const SCHEMAS = {
     imageBytes: z.int().min(1).max(IMAGE_BYTES_MAX),
     /** Bytes that a full copy takes at most. */
     usedBytes: bytesSchema,
-    /** What the volume's `stamp.json` says about it. Absent unless the image is a volume. */
-    stamp: z
-      .object({ name: z.string().max(255), sizeMib: volumeSizeSchema, fsType: fileSystemSchema, epoch: z.int().min(0) })
-      .optional(),
+    stamp: stampSchema,
     /** Present when the source has the base too. `changedBytes` is absent when its pool cannot tell the changes. */
     base: z.object({ bytes: bytesSchema, changedBytes: bytesSchema.optional() }).optional(),
   }),
+  folder: z.object({ stamp: stampSchema }),
+  rsync: z.object({ what: z.enum(['index', 'files']) }),
   map: z.object({ offset: bytesSchema }),
   ranges: z.object({ end: bytesSchema, data: rangesSchema, changes: rangesSchema }),
   close: z.object({}),

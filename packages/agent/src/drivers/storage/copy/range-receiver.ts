@@ -51,7 +51,7 @@ const SYNC_EVERY_BYTES = 64 * 1_048_576;
 /** Time in ms after which progress is made durable anyway. */
 const SYNC_EVERY_MS = 5_000;
 /**
- * Maximum size of the changes in a layer (image-layer.ts). They are written again when the layer is flattened, and a
+ * Maximum size of the changes in a layer (image-layer.ts), in a pool with instant snapshots. They are written again when the layer is flattened, and a
  * failover waits for that.
  */
 const LAYER_BYTES_MAX = 1_073_741_824;
@@ -203,14 +203,15 @@ async function prepare(receiving: Receiving, facts: ImageFacts, isTrusted: boole
   await driver.remove(directory);
   const usableBase =
     facts.base !== undefined && base !== undefined && (await fits(base, imageBytes)) ? base : undefined;
-  await checkFreeSpace(receiving, usableBase === undefined ? usedBytes : await bytesNeededForClone(usableBase, facts));
-  // Layers need instant snapshots: a layer may have to clone its base later, when nobody checks the free space for a
-  // full copy.
+  // Where a clone is a full copy, a layer is cheaper even if all data must be compared.
+  const isCheaper =
+    (await driver.abilities()).snapshots === 'copy' ||
+    (isTrusted && (facts.base?.changedBytes ?? Infinity) <= LAYER_BYTES_MAX);
   const mayLayer =
-    isTrusted &&
-    receiving.compareMs !== undefined &&
-    (facts.base?.changedBytes ?? Infinity) <= LAYER_BYTES_MAX &&
-    (await driver.abilities()).snapshots === 'instant';
+    usableBase !== undefined && usableBase.isSimilar !== true && receiving.compareMs !== undefined && isCheaper;
+  const bytesWithBase = async (from: PooledImage) =>
+    mayLayer ? (facts.base?.changedBytes ?? 0) : await bytesNeededForClone(from, facts);
+  await checkFreeSpace(receiving, usableBase === undefined ? usedBytes : await bytesWithBase(usableBase));
   if (usableBase === undefined) await driver.create(directory, imageBytes);
   else if (!(mayLayer && (await createLayer(usableBase, image, imageBytes)))) {
     await driver.clone({ from: usableBase.directory, to: directory, isInUse: usableBase.isSimilar === true });

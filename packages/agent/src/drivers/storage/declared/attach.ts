@@ -1,195 +1,274 @@
 /**
- * Puts declared volumes where their guest's configuration expects them: a link for an image, a mount for a share (a
- * folder that the guest sees). A volume is "declared" if the guest's configuration names it, and not the VM's spec. Its
- * "place" is that path in the VM's directory.
+ * Puts declared volumes where their guest's configuration expects them. A volume is "declared" if that configuration
+ * names it, and not the VM's spec. Its "place" is that path. A folder lies there itself (../volumes/site.ts), and so does
+ * an image outside the VM's directory. Any other image gets a link.
  */
-import { basename, dirname } from 'node:path';
-import type { AttachedVolume } from '@n3x/core/model/volume/volume';
-import type { DriverVm } from '@n3x/core/ports/driver';
-import { lstat, mkdir, openTree, readlink, rm, rmdir, stat, unlink } from '../../../base/disk.ts';
-import { DriverFailure } from '../../../base/failure.ts';
-import { unlessCode, unlessMissing } from '../../../base/files.ts';
-import { replaceLink } from '../../../base/guarded-files.ts';
-import { type Mount, mountPointsIn } from '../../../base/mounts.ts';
-import { hasOnly, setEntryAside } from '../../../base/set-aside.ts';
-import type { Layout } from '../../microvm/layout.ts';
-import { guardedPath, hostPath } from '../../microvm/place-state.ts';
-import { changePlacesRecord, readPlacesRecord } from '../../microvm/places-file.ts';
-import { IMAGE_FILE } from '../pools/pool-driver.ts';
-import {
-  hasFailed,
-  mountPointOf,
-  mustGrow,
-  runShare,
-  shareMountAt,
-  unwrittenBytes,
-  type VmHost,
-} from '../volumes/share-mounts.ts';
-import { placeOf } from '../volumes/volume-places.ts';
-import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
 
-/**
- * The folder in a VM's directory in which a release, which turns a volume back into a plain file or folder, prepares
- * its copy. Only root can enter it.
- */
+import { basename, dirname } from 'node:path';
+import type { Declaration } from '@n3x/core/model/volume/data-place';
+import { dataPlaceText } from '@n3x/core/model/volume/data-place-text';
+import { placeTypeOf, serves } from '@n3x/core/model/volume/vm-data';
+import type { AttachedVolume, HostVolume } from '@n3x/core/model/volume/volume';
+import { holdsFiles } from '@n3x/core/model/volume/volume';
+import type { DriverVm } from '@n3x/core/ports/driver';
+import { lstat, mkdir, readlink, rm, unlink } from '../../../base/disk.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { unlessMissing } from '../../../base/files.ts';
+import { replaceLink } from '../../../base/guarded-files.ts';
+import { mountOf } from '../../../base/mounts.ts';
+import { setAsideInPlace, setEntryAside } from '../../../base/set-aside.ts';
+import { nearestExisting } from '../../host/space.ts';
+import type { Layout } from '../../microvm/layout.ts';
+import { hostPath, isVacant } from '../../microvm/place-state.ts';
+import type { PlacesRecord } from '../../microvm/places-file.ts';
+import { changePlacesRecord, readPlacesRecord } from '../../microvm/places-file.ts';
+import { unmountShare } from '../folders/share-image.ts';
+import { removeTree, runTool } from '../folders/tools.ts';
+import { DirectoryPool } from '../pools/directory-pool.ts';
+import { IMAGE_FILE } from '../pools/pool-driver.ts';
+import { isBoundary, newSite, pooledPath, readSite, resolveSite, writeSite } from '../volumes/site.ts';
+import {
+  isInside,
+  park,
+  place as placeAtSite,
+  refuseMountsIn,
+  requireRoomIn,
+  setForeignAside,
+  toPool,
+} from '../volumes/site-moves.ts';
+import type { FoundVolume } from '../volumes/volume-data.ts';
+import { measureFolder, remeasure, unpack } from '../volumes/volume-data.ts';
+import { placeOf } from '../volumes/volume-places.ts';
+import type { VolumeStore } from '../volumes/volume-store.ts';
+import { sitePath } from './measure.ts';
+import { findOtherGuest, siteProblem } from './other-users.ts';
+
+const MIB = 1_048_576;
+
+/** The folder in which a release, which turns a volume back into a plain file, prepares its copy. Only root can enter it. */
 export const STAGING = '.n3x-release';
 
-/** Deletes what an interrupted release has copied. */
-export function removeStaging(layout: Layout, name: string): Promise<void> {
-  return rm(layout.path(name, STAGING), { recursive: true, force: true });
+/** The directories of a host's VMs, and its volumes. */
+export interface DeclaredHost {
+  readonly layout: Layout;
+  readonly store: VolumeStore;
 }
+
+/** A volume with its place. */
+type Declared = HostVolume & { readonly declared: Declaration };
 
 async function isVolumeLink(path: string): Promise<boolean> {
   const target = (await unlessMissing(readlink(path), 'EINVAL')) ?? '';
   return basename(target) === IMAGE_FILE && placeOf('', basename(dirname(target))) !== undefined;
 }
 
-/** Returns the shares of a VM's last start, each with its mount if it is still mounted. */
-async function attachedShares(layout: Layout, name: string): Promise<{ place: string; mount: Mount | undefined }[]> {
-  const shares = [];
-  for (const { declared, isShare } of (await readPlacesRecord(layout, name)).attached) {
-    if (isShare)
-      shares.push({ place: declared.path, mount: await shareMountAt(await hostPath(layout, name, declared.path)) });
-  }
-  return shares;
+/** Whether a path is a second name of an image in a pool, as after its adoption. */
+async function isSecondName(path: string, { image }: FoundVolume): Promise<boolean> {
+  const [found, pooled] = await Promise.all([path, image].map((one) => unlessMissing(lstat(one))));
+  return found?.isFile() === true && found.dev === pooled?.dev && found.ino === pooled.ino;
 }
 
-/** Whether the host has a volume of this VM mounted. */
-export async function hasMountedShare(layout: Layout, name: string): Promise<boolean> {
-  return (await attachedShares(layout, name)).some(({ mount }) => mount !== undefined);
+/** Takes the data of a volume from its site, unless others may still need it there. */
+async function vacate({ store }: DeclaredHost, volume: FoundVolume): Promise<void> {
+  await store.change(volume, async (found) => {
+    if (found.stamp.fsType === 'share') await unmountShare(found.image);
+    if (store.vacates(found) && !(await store.isUsedByOthers(found))) await park(found.sited);
+  });
 }
 
-/** The bytes that a guest has written to its shares, and that their pools have yet to take. */
-export async function unwrittenShareBytes(layout: Layout, name: string): Promise<number> {
-  let bytes = 0;
-  for (const { mount } of await attachedShares(layout, name))
-    if (mount !== undefined) bytes += await unwrittenBytes(mount);
-  return bytes;
-}
-
-/** Returns why the writes of a running guest do not reach the volume of a share, and the fix. */
-export async function shareProblem(layout: Layout, name: string): Promise<string | undefined> {
-  for (const { place, mount } of await attachedShares(layout, name)) {
-    if (mount === undefined) return `it runs without the volume of its share ${place}: restart the VM`;
-    if (await hasFailed(mount))
-      return `its share ${place} no longer accepts writes: check that its pool has free space, and restart the VM`;
-  }
-  return undefined;
-}
-
-/**
- * Unmounts the shares of a VM whose guest has ended, except those in `kept`. Their mount points are removed too, so
- * that no guest starts on an empty folder.
- */
-export async function unmountShares(host: VmHost, name: string, kept: readonly string[] = []): Promise<void> {
-  for (const { place, mount } of await attachedShares(host.layout, name)) {
-    if (mount === undefined || kept.includes(place)) continue;
-    await runShare(host, 'unmount', [mount.point]);
-    await unlessCode(rmdir(mount.point), 'ENOTEMPTY', 'EBUSY');
+/** Call this when a guest has ended. It unmounts what an earlier release has mounted for it, and measures its folders. */
+export async function afterStop({ layout, store }: DeclaredHost, name: string): Promise<void> {
+  const shares = (await readPlacesRecord(layout, name)).attached.filter(({ isShare }) => isShare);
+  for (const volume of shares.length === 0 ? [] : await store.withPaths()) {
+    if (!shares.some(({ uid }) => uid === volume.uid)) continue;
+    if (volume.stamp.fsType === 'share') await unmountShare(volume.image);
+    else void remeasure(volume).catch(() => undefined);
   }
 }
 
-/**
- * Removes the links and mounts of declared volumes from the directory of a VM whose guest has ended, except the shares
- * in `kept`.
- */
-export async function detachDeclared(host: VmHost, name: string, kept: readonly string[] = []): Promise<void> {
-  const { layout } = host;
-  await unmountShares(host, name, kept);
-  await removeStaging(layout, name);
-  for (const { declared } of (await readPlacesRecord(layout, name)).attached) {
-    const path = layout.path(name, declared.path);
+/** Takes the declared volumes away from a VM whose guest has ended, except the sites of those in `kept`. */
+export async function detachDeclared(host: DeclaredHost, name: string, kept: readonly string[] = []): Promise<void> {
+  const { layout, store } = host;
+  await rm(layout.path(name, STAGING), { recursive: true, force: true });
+  const { attached } = await readPlacesRecord(layout, name);
+  const gone = attached.filter(({ uid }) => !kept.includes(uid));
+  for (const volume of gone.length === 0 ? [] : await store.withPaths())
+    if (gone.some(({ uid }) => uid === volume.uid)) await vacate(host, volume);
+  for (const { uid, declared, isShare } of attached) {
+    const path = await hostPath(layout, name, declared.path);
     if (await isVolumeLink(path)) await unlink(path);
+    else if (!isShare && !kept.includes(uid)) await unlinkSecondName(store, uid, path);
   }
 }
 
-/**
- * Clears the path of a place for `volume`, and returns the absolute path. Data there is moved aside, unless it is the
- * volume's own file.
- */
-export async function clearPlace(layout: Layout, name: string, place: string, volume: FoundVolume): Promise<string> {
-  const path = await guardedPath(layout, name, place);
+async function unlinkSecondName(store: VolumeStore, uid: string, path: string): Promise<void> {
+  for (const { name: pool } of store.pools) {
+    const found = await store.find({ uid, pool }).catch(() => undefined);
+    if (found !== undefined && store.vacates(found) && (await isSecondName(path, found))) await unlink(path);
+  }
+}
+
+/** Takes other volumes away from a path: the one that lies there, and those with a stash in that directory. */
+async function displaceVolumes({ store }: DeclaredHost, path: string, own: string): Promise<void> {
+  for (const volume of await store.withPaths()) {
+    if (volume.site?.path !== path || volume.uid === own) continue;
+    await store.change(volume, async (found) => {
+      if (store.vacates(found)) await park(found.sited);
+      const site = await readSite(found.directory);
+      if (site?.state === 'parked' && isInside(site)) await toPool(found.sited, site);
+    });
+  }
+}
+
+/** Clears the path of a place for `volume`, which is not placed there. Data that is no volume is set aside. */
+export async function clearPlace(
+  host: DeclaredHost,
+  name: string,
+  place: string,
+  volume: FoundVolume,
+): Promise<string> {
+  const { layout } = host;
+  const path = await sitePath(layout, name, place);
+  await park(volume.sited);
+  const site = await readSite(volume.directory);
+  if (site !== undefined && isInside(site)) await toPool(volume.sited, site);
+  await displaceVolumes(host, path, volume.uid);
+  await mkdir(dirname(path), { recursive: true, mode: 0o755 });
   const found = await unlessMissing(lstat(path));
   if (found === undefined) return path;
-  const [mount] = found.isSymbolicLink() ? [] : await mountPointsIn(path);
-  if (mount !== undefined)
+  if (found.isDirectory()) await refuseMountsIn(path);
+  const isFixed = await isBoundary(path);
+  if (isFixed && !volume.sited.isFolder)
     throw new DriverFailure(
       'HostError',
-      `${mount} is mounted where volume ${volume.stamp.name} of ${name} belongs: unmount it`,
+      `${path} is mounted where volume ${volume.stamp.name} of ${name} belongs: unmount it`,
       true,
     );
-  const image = await stat(volume.image);
-  if ((found.dev === image.dev && found.ino === image.ino) || (await isVolumeLink(path))) await unlink(path);
-  // Move anything else aside, except an empty folder.
-  else if (!found.isDirectory() || !(await removeIfEmpty(path)))
-    await setEntryAside(layout.directory(name), place, name);
+  if ((await isSecondName(path, volume)) || (await isVolumeLink(path))) await unlink(path);
+  // The tmpfiles rules of a host create empty folders at each boot.
+  else if (await isVacant(path))
+    await runTool(['find', path, '-xdev', '-mindepth', isFixed ? '1' : '0', '-type', 'd', '-empty', '-delete']);
+  else if (isFixed || place.startsWith('/')) await setForeignAside(volume.sited, path, dirname(path));
+  else await setEntryAside(layout.directory(name), place, name);
   return path;
 }
 
-/**
- * Removes a directory that contains no files, and returns whether it did. The tmpfiles rules of a host create such
- * folders at each boot.
- */
-async function removeIfEmpty(directory: string): Promise<boolean> {
-  await using parent = await openTree(dirname(directory));
-  await using tree = await parent.child(basename(directory));
-  if (tree === undefined || !(await hasOnly(tree, () => false))) return false;
-  await tree.remove();
-  return true;
+/** Rejects unless a volume may be put at its place outside the VM's directory. */
+async function checkSite({ layout, store }: DeclaredHost, vm: string, { declared, fsType }: Declared): Promise<string> {
+  const path = await resolveSite(declared.path);
+  const guest = declared.isShared === true ? undefined : await findOtherGuest(layout, path, (name) => name === vm);
+  const problem =
+    (await siteProblem(layout, store.pools, path)) ??
+    (guest && `is used by the microVM ${guest} on this host: give one of them another path in its configuration`);
+  if (problem === undefined) return path;
+  throw new DriverFailure(
+    'VolumeMissing',
+    `${dataPlaceText({ type: placeTypeOf(fsType), path: declared.path })} of ${vm} ${problem}`,
+    true,
+  );
 }
 
-async function mountShare(host: VmHost, volume: FoundVolume, path: string, epoch: number): Promise<void> {
-  await mkdir(path, 0o700);
-  // Data from another host or from a backup has another epoch. It gets a whole check before the kernel reads it.
-  const mountAction = volume.epoch === epoch ? 'mount' : 'check-and-mount';
-  await runShare(host, (await mustGrow(volume.image, volume.bytes)) ? 'grow-and-mount' : mountAction, [
-    volume.image,
-    path,
-  ]);
+/** The declared volumes of a VM. One outside its directory counts only while the build has that place. */
+async function declaredOf(layout: Layout, { name, volumes = [], isolated }: DriverVm) {
+  const { places: known } = await readPlacesRecord(layout, name);
+  return volumes.filter((volume): volume is AttachedVolume & Declared => {
+    if (volume.declared?.path.startsWith('/') !== true) return volume.declared !== undefined;
+    return isolated !== true && (known?.some((place) => serves(volume, place)) ?? true);
+  });
 }
 
-/**
- * Whether a share is still mounted exactly as a start would mount it, so that the mount can stay. A process of the host
- * may be blocking an unmount.
- */
-async function canStayMounted(volume: FoundVolume, path: string): Promise<boolean> {
-  const mount = await shareMountAt(path);
-  if (mount === undefined || (await mountPointOf(volume.image)) !== path) return false;
-  return !(await hasFailed(mount)) && !(await mustGrow(volume.image, volume.bytes));
+/** Rejects if a VM that is arriving could not start here. Its guest then keeps running where it is. */
+export async function checkArrival(host: DeclaredHost, vm: DriverVm): Promise<void> {
+  if (vm.made === undefined || (await readPlacesRecord(host.layout, vm.name)).places !== undefined) return;
+  for (const volume of await declaredOf(host.layout, vm)) {
+    if (!volume.declared.path.startsWith('/') || volume.declared.isShared === true) continue;
+    const directory = await nearestExisting(await checkSite(host, vm.name, volume));
+    const isElsewhere =
+      (await mountOf(directory))?.device !==
+      (await mountOf(await nearestExisting(host.store.pool(volume.pool))))?.device;
+    if (isElsewhere && volume.fsType === 'folder')
+      await requireRoomIn(directory, volume.sizeMib * MIB, `the folder ${volume.declared.path}`);
+  }
 }
 
-async function findDeclared(store: VolumeStore, volume: AttachedVolume, vm: string): Promise<FoundVolume> {
-  const found = await store.find(volume);
-  // The type in the volume's `stamp.json` must agree: it decides what the host mounts, and what a guest may write block
-  // by block.
-  if (found !== undefined && (found.stamp.fsType === 'share') === (volume.fsType === 'share')) return found;
-  throw new DriverFailure('VolumeMissing', `volume ${volume.name} of ${vm} is not in the pool ${volume.pool}`, true);
+/** Makes a volume stand for the folder that others use at a path. Files of its own are set aside. */
+async function pointAt({ sited }: FoundVolume, path: string): Promise<void> {
+  await park(sited);
+  const site = await readSite(sited.directory);
+  if (site !== undefined) await toPool(sited, site);
+  const files = pooledPath(sited.directory, true);
+  if (!(await isVacant(files))) await setAsideInPlace(files, sited.name, sited.pool, sited.pool, basename(path));
+  await writeSite(sited.directory, { ...(await newSite(path, 'placed')), isOriginal: true });
+  await removeTree(dirname(files));
+}
+
+/** Whether the data of a volume belongs at its place itself. */
+export function needsSite({ sited, driver, site }: FoundVolume, place: string, path: string): boolean {
+  return (
+    sited.isFolder ||
+    (site?.state === 'placed' && site.path === path) ||
+    (place.startsWith('/') && driver instanceof DirectoryPool)
+  );
+}
+
+/** Puts a volume or its link at its place. Call it in the volume's turn, while no guest has the volume. */
+export async function putAtPlace(host: DeclaredHost, vm: string, volume: Declared, found: FoundVolume): Promise<void> {
+  const { path: place, isShared } = volume.declared;
+  const isOutside = place.startsWith('/');
+  const path = await sitePath(host.layout, vm, place);
+  const { site, sited } = found;
+  // A new record ends the snapshots that read the data in place.
+  if (site?.state === 'placed' && site.path === path) return void (await writeSite(found.directory, site));
+  if (isOutside) await checkSite(host, vm, volume);
+  if (isShared === true && !(await isVacant(path))) await pointAt(found, path);
+  else {
+    await clearPlace(host, vm, place, found);
+    if (needsSite(found, place, path)) await placeAtSite(sited, path, isOutside ? {} : { isInVmDirectory: true });
+    else await linkPooled(host.store, found, path);
+  }
+  if (sited.isFolder) await measureFolder(found.directory, path);
+}
+
+async function linkPooled(store: VolumeStore, found: FoundVolume, path: string): Promise<void> {
+  const site = await readSite(found.directory);
+  if (site !== undefined) await toPool(found.sited, site);
+  await store.openForRunner(found);
+  await replaceLink(path, found.image);
+}
+
+/** Unpacks the image of a share. No guest may use it. */
+export async function unpackIfShare(store: VolumeStore, volume: HostVolume): Promise<void> {
+  await store.change(volume, async (found) => void (found.stamp.fsType === 'share' && (await unpack(found))));
 }
 
 /**
  * Attaches the declared volumes of a VM that is about to start, and detaches those that it no longer has. Call it
  * before the volumes' `stamp.json` is updated for this start. Rejects with a `DriverFailure` or a system error.
  */
-export async function attachDeclared(host: VmHost, store: VolumeStore, vm: DriverVm): Promise<void> {
-  const { layout } = host;
-  const { name, epoch } = vm;
-  const volumes = [];
-  const stillMounted: string[] = [];
-  for (const volume of vm.volumes ?? []) {
-    const { declared } = volume;
-    if (declared === undefined) continue;
-    const found = await findDeclared(store, volume, name);
-    const isShare = volume.fsType === 'share';
-    volumes.push({ uid: volume.uid, name: volume.name, declared, isShare, found });
-    if (isShare && (await canStayMounted(found, await hostPath(layout, name, declared.path))))
-      stillMounted.push(declared.path);
+export async function attachDeclared(host: DeclaredHost, vm: DriverVm): Promise<void> {
+  const { layout, store } = host;
+  const volumes = await declaredOf(layout, vm);
+  for (const volume of volumes) {
+    const found = await store.find(volume);
+    // A guest must never write the blocks of what the host takes for the image of a share.
+    if (found === undefined || holdsFiles(found.stamp.fsType) !== holdsFiles(volume.fsType))
+      throw new DriverFailure(
+        'VolumeMissing',
+        `volume ${volume.name} of ${vm.name} is not in the pool ${volume.pool}`,
+        true,
+      );
+    await unpackIfShare(store, volume);
   }
-  await detachDeclared(host, name, stillMounted);
-  await changePlacesRecord(layout, name, { attached: volumes.map(({ found: _, ...attached }) => attached) });
-  for (const { declared, isShare, found } of volumes) {
-    if (stillMounted.includes(declared.path)) continue;
-    await store.openForRunner(found);
-    const path = await clearPlace(layout, name, declared.path, found);
-    await (isShare ? mountShare(host, found, path, epoch) : replaceLink(path, found.image));
-  }
+  await detachDeclared(
+    host,
+    vm.name,
+    volumes.map(({ uid }) => uid),
+  );
+  await changePlacesRecord(layout, vm.name, { attached: volumes.map(attachmentOf) });
+  for (const volume of volumes) await store.change(volume, (found) => putAtPlace(host, vm.name, volume, found));
+}
+
+/** The entry of a volume in its VM's `places.json`. */
+export function attachmentOf({ uid, name, declared, fsType }: Declared): PlacesRecord['attached'][number] {
+  return { uid, name, declared, isShare: holdsFiles(fsType) };
 }

@@ -1,4 +1,5 @@
 /** For tests: a host whose VM `wiki` has an image and a share, on real file systems that can lose their power. Needs root. */
+
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,9 +12,9 @@ import { mountPointsIn } from '../../../base/mounts.ts';
 import { scratch } from '../../../base/test-scratch.ts';
 import { Layout } from '../../microvm/layout.ts';
 import type { Marker } from '../../microvm/marker.ts';
-import type { VmHost } from '../volumes/share-mounts.ts';
 import { VolumeStore } from '../volumes/volume-store.ts';
-import { attachDeclared, unmountShares } from './attach.ts';
+import type { DeclaredHost } from './attach.ts';
+import { afterStop, attachDeclared } from './attach.ts';
 import { adoptPlace, releasePlace } from './transfer.ts';
 
 /** The marker of `wiki`. */
@@ -42,7 +43,7 @@ export const SHARE: AttachedVolume = {
   uid: 'v5-1',
   name: 'persist',
   sizeMib: 32,
-  fsType: 'share',
+  fsType: 'folder',
   declared: { path: 'persist' },
 };
 
@@ -74,7 +75,7 @@ export interface Disks {
 export class DataHost {
   readonly root: string;
   readonly #mountPoints: readonly string[];
-  host!: VmHost;
+  host!: DeclaredHost;
   store!: VolumeStore;
   /** The Raft index of the current transfer. */
   transfer = 9;
@@ -124,19 +125,19 @@ export class DataHost {
   }
 
   adopt(volume: AttachedVolume): Promise<void> {
-    return adoptPlace(this.host, this.store, { type: 'adopt', volume, vm: 'wiki' });
+    return adoptPlace(this.host, { type: 'adopt', volume, vm: 'wiki' });
   }
 
   release(volume: AttachedVolume): Promise<void> {
-    return releasePlace(this.host, this.store, { type: 'release', volume, vm: 'wiki', transfer: this.transfer });
+    return releasePlace(this.host, { type: 'release', volume, vm: 'wiki', transfer: this.transfer });
   }
 
   start(volumes: readonly AttachedVolume[]): Promise<void> {
-    return attachDeclared(this.host, this.store, wiki(volumes));
+    return attachDeclared(this.host, wiki(volumes));
   }
 
   stop(): Promise<void> {
-    return unmountShares(this.host, 'wiki');
+    return afterStop(this.host, 'wiki');
   }
 
   /** Puts a script in front of a program until the test ends. The script runs before the real program. */
@@ -169,8 +170,8 @@ export class DataHost {
   #startDaemon(): void {
     const stateDir = join(this.root, 'vms/state');
     const layout = new Layout({ stateDir, gcrootsDir: join(this.root, 'roots'), owner: undefined });
-    this.host = { layout, hasUnits: false };
     this.store = new VolumeStore({ pools: [{ name: 'default', path: this.pool }], exec, own: async () => undefined });
+    this.host = { layout, store: this.store };
   }
 
   #mount(): void {

@@ -1,28 +1,30 @@
-/**
- * Turns a place (an image or a shared folder in a VM's directory) into a volume (adopt), and back (release). Neither
- * deletes or overwrites the source.
- */
+/** Turns a place (an image or a shared folder of a guest) into a volume (adopt), and back (release). Neither deletes or overwrites the source. */
 
 import { dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
+import { isBelow } from '@n3x/core/model/volume/data-place';
 import { placeTypeOf } from '@n3x/core/model/volume/vm-data';
 import type { VolumeAction } from '@n3x/core/ports/volumes';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { CLOSED_MODE, closeToOthers } from '../../../base/close-file.ts';
-import { link, lstat, mkdir, open, rename, rmdir, statfs, truncate, writeFile } from '../../../base/disk.ts';
+import { link, lstat, mkdir, open, rename, rm, statfs, symlink, truncate, writeFile } from '../../../base/disk.ts';
 import { exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure, FileRefused } from '../../../base/failure.ts';
 import { unlessCode } from '../../../base/files.ts';
 import { openRegular } from '../../../base/guarded-files.ts';
-import { guardedPath } from '../../microvm/place-state.ts';
+import type { Layout } from '../../microvm/layout.ts';
+import { changePlacesRecord, readPlacesRecord } from '../../microvm/places-file.ts';
+import { TOOL_MS } from '../folders/tools.ts';
 import { allowsNoCow } from '../pools/btrfs-health.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
-import { makeFileSystem } from '../pools/file-system.ts';
 import { IMAGE_FILE, type PoolDriver, usableFreeBytes } from '../pools/pool-driver.ts';
-import { COPY_MS, runShare, type VmHost } from '../volumes/share-mounts.ts';
-import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
-import { clearPlace, removeStaging, STAGING, unmountShares } from './attach.ts';
-import { checkAdoptable, contentBytes } from './measure.ts';
+import { newSite, writeSite } from '../volumes/site.ts';
+import type { FoundVolume } from '../volumes/volume-data.ts';
+import { measureFolder, ownFiles } from '../volumes/volume-data.ts';
+import type { VolumeStore } from '../volumes/volume-store.ts';
+import type { DeclaredHost } from './attach.ts';
+import { attachmentOf, clearPlace, needsSite, putAtPlace, STAGING, unpackIfShare } from './attach.ts';
+import { checkAdoptable, sitePath } from './measure.ts';
 
 const MIB = 1_048_576;
 /** Unit of `st_blocks`: stat(2). */
@@ -47,7 +49,7 @@ function checkFreeSpace(where: string, freeBytes: number, neededBytes: number): 
 }
 
 function run(...argv: [string, ...string[]]): ReturnType<typeof exec> {
-  return exec(argv, { env: toolEnvironment(), timeoutMs: COPY_MS });
+  return exec(argv, { env: toolEnvironment(), timeoutMs: TOOL_MS });
 }
 
 /**
@@ -90,16 +92,36 @@ async function checkPoolRoom(driver: PoolDriver, bytes: number): Promise<void> {
   checkFreeSpace('the pool', await usableFreeBytes(driver), bytes);
 }
 
-async function adoptImage(path: string, driver: PoolDriver, directory: string, bytes: number): Promise<void> {
+type Adoption = Extract<VolumeAction, { type: 'adopt' }>;
+
+/** Makes the data at a path that of the volume in a directory. */
+async function adoptSite(directory: string, path: string, place: string): Promise<void> {
+  const site = await newSite(path, 'placed');
+  await writeSite(directory, { ...site, isOriginal: true, ...(!place.startsWith('/') && { isInVmDirectory: true }) });
+}
+
+/** Returns the size of the image in MiB. */
+async function adoptImage(
+  { volume, isInPlace }: Adoption,
+  path: string,
+  driver: PoolDriver,
+  directory: string,
+): Promise<number> {
   await using source = await openRegular(path);
   const { size, blocks, ino } = source.stats;
+  const place = volume.declared?.path ?? '';
+  const bytes = isInPlace ? Math.max(1, Math.ceil(size / MIB)) * MIB : volume.sizeMib * MIB;
   if (size > bytes) throw new DriverFailure('NotAdoptable', `${path} has grown meanwhile: try again`, false);
   const isFile = driver instanceof DirectoryPool;
   const image = join(directory, IMAGE_FILE);
-  if (isFile && (await tryHardLink(path, image))) {
+  if (isFile && !place.startsWith('/') && (await tryHardLink(path, image))) {
     if ((await lstat(image)).ino !== ino) throw new FileRefused(path, 'was replaced meanwhile');
     await closeToOthers(image);
+  } else if (isFile && (isInPlace || place.startsWith('/'))) {
+    await adoptSite(directory, path, place);
+    await symlink(path, image);
   } else {
+    assert(isInPlace !== true, 'the guest is stopped for a copy');
     await driver.create(directory, bytes);
     // Copy from the open file, because its path may be replaced meanwhile.
     const opened = `/proc/${process.pid}/fd/${source.file.fd}`;
@@ -107,88 +129,82 @@ async function adoptImage(path: string, driver: PoolDriver, directory: string, b
   }
   // The size of a volume is a whole number of MiB. Growing also makes the guest's last writes durable.
   await driver.grow(directory, bytes);
+  return bytes / MIB;
 }
 
-async function adoptShare(
-  host: VmHost,
-  path: string,
-  driver: PoolDriver,
-  directory: string,
-  bytes: number,
-): Promise<void> {
-  await checkPoolRoom(driver, await contentBytes(path));
-  await driver.create(directory, bytes);
-  const image = await driver.open(directory);
-  await makeFileSystem(exec, image, 'share', '');
-  const mountPoint = join(directory, 'mount');
-  await mkdir(mountPoint, 0o700);
-  await runShare(host, 'copy-in', [image, path, mountPoint]);
-  await rmdir(mountPoint);
+/** Rejects if a volume that the cluster knows lies at or around a path. Two volumes must never have the same files. */
+async function refuseTaken(store: VolumeStore, { volume, vm }: Adoption, path: string): Promise<void> {
+  const other = (await store.withPaths()).find(
+    (one) =>
+      one.site?.state === 'placed' &&
+      (isBelow(one.site.path, path) || isBelow(path, one.site.path)) &&
+      store.vacates(one),
+  );
+  if (other === undefined || other.uid === volume.uid) return;
+  const message = `${path} of ${vm} overlaps ${other.site?.path}, which is the volume ${other.uid}: give each a path of its own`;
+  throw new DriverFailure('NotAdoptable', message, false);
 }
 
-/** Performs an `adopt`. Rejects with a `DriverFailure` or a system error, and then leaves nothing. */
-export function adoptPlace(
-  host: VmHost,
-  store: VolumeStore,
-  { volume, vm }: Extract<VolumeAction, { type: 'adopt' }>,
-): Promise<void> {
-  const { declared, fsType, sizeMib } = volume;
+/** Performs an `adopt`, while nothing starts or stops the guest. Rejects with a `DriverFailure` or a system error, and then leaves nothing. */
+export async function adoptPlace({ layout, store }: DeclaredHost, action: Adoption): Promise<void> {
+  const { volume, vm } = action;
+  const { declared, fsType } = volume;
   assert(declared !== undefined, 'only a declared volume is adopted');
-  return store.make(volume, async (driver, directory) => {
-    await checkAdoptable(host.layout, vm, { type: placeTypeOf(fsType), path: declared.path });
-    const path = await guardedPath(host.layout, vm, declared.path);
-    if (fsType === 'share') await adoptShare(host, path, driver, directory, sizeMib * MIB);
-    else await adoptImage(path, driver, directory, sizeMib * MIB);
-    return sizeMib;
+  if (fsType === 'share')
+    throw new DriverFailure('NotAdoptable', 'a share needs this version of n3x on all hosts: upgrade them', false);
+  const use = declared.isShared ? 'shared' : action.isExclusive && 'exclusive';
+  await store.make(volume, async (driver, directory) => {
+    await checkAdoptable(layout, store.pools, vm, { type: placeTypeOf(fsType), path: declared.path, use });
+    const path = await sitePath(layout, vm, declared.path);
+    await refuseTaken(store, action, path);
+    // The guest runs on with this data, so it counts as started with the volume.
+    const others = (await readPlacesRecord(layout, vm)).attached.filter((one) => one.declared.path !== declared.path);
+    if (action.isInPlace)
+      await changePlacesRecord(layout, vm, { attached: [...others, attachmentOf({ ...volume, declared })] });
+    if (fsType !== 'folder') return await adoptImage(action, path, driver, directory);
+    await adoptSite(directory, path, declared.path);
+    return await measureFolder(directory, path);
   });
 }
 
-/** Writes the data of a volume to `copy`, as a plain image file or folder. */
-async function copyOut(
-  host: VmHost,
-  { driver, directory, stamp, usedBytes }: FoundVolume,
-  copy: string,
-): Promise<void> {
+/** Writes the data of an image in a pool to `copy`, as a plain file. */
+async function copyOut(layout: Layout, { driver, directory, usedBytes }: FoundVolume, copy: string): Promise<void> {
   const image = await driver.open(directory);
   const assertRoom = async (): Promise<void> => {
     const { bavail, bsize } = await statfs(dirname(copy));
     checkFreeSpace(dirname(dirname(copy)), bavail * bsize, usedBytes);
   };
-  if (stamp.fsType === 'share') {
-    await assertRoom();
-    const mountPoint = `${copy}.mount`;
-    for (const folder of [copy, mountPoint]) await mkdir(folder);
-    return await runShare(host, 'copy-out', [image, copy, mountPoint]);
-  }
   if (driver instanceof DirectoryPool && (await lstat(image)).isFile() && (await tryHardLink(image, copy))) return;
   await writeFile(copy, '', { flag: 'wx', mode: CLOSED_MODE });
   await copyImage(image, copy, false, assertRoom);
-  await host.layout.own(copy);
+  await layout.own(copy);
 }
 
 /** Performs a `release`. Rejects with a `DriverFailure` or a system error. */
 export async function releasePlace(
-  host: VmHost,
-  store: VolumeStore,
+  host: DeclaredHost,
   { volume, vm, transfer }: Extract<VolumeAction, { type: 'release' }>,
 ): Promise<void> {
-  const { layout } = host;
-  assert(volume.declared !== undefined, 'only a declared volume is released');
-  const found = await store.find(volume);
-  if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${volume.uid} is gone`, true);
-  // The volume's `stamp.json` shows that an earlier attempt has finished this release.
-  if (found.stamp.released === transfer) return;
-  await unmountShares(host, vm);
-  await removeStaging(layout, vm);
-  await mkdir(layout.path(vm, STAGING), 0o700);
-  try {
-    const copy = layout.path(vm, `${STAGING}/data`);
-    await copyOut(host, found, copy);
-    const path = await clearPlace(layout, vm, volume.declared.path, found);
-    await rename(copy, path);
-    await syncDirectory(dirname(path));
-  } finally {
-    await removeStaging(layout, vm);
-  }
+  const { layout, store } = host;
+  const { declared } = volume;
+  assert(declared !== undefined, 'only a declared volume is released');
+  await unpackIfShare(store, volume);
+  await store.change(volume, ownFiles);
+  await store.change(volume, async (found) => {
+    // The volume's `stamp.json` shows that an earlier attempt has finished this release.
+    if (found.stamp.released === transfer) return;
+    const path = await sitePath(layout, vm, declared.path);
+    if (needsSite(found, declared.path, path)) return await putAtPlace(host, vm, { ...volume, declared }, found);
+    const staging = declared.path.startsWith('/') ? join(dirname(path), STAGING) : layout.path(vm, STAGING);
+    await rm(staging, { recursive: true, force: true });
+    await mkdir(staging, 0o700);
+    try {
+      await copyOut(layout, found, join(staging, 'data'));
+      await rename(join(staging, 'data'), await clearPlace(host, vm, declared.path, found));
+      await syncDirectory(dirname(path));
+    } finally {
+      await rm(staging, { recursive: true, force: true });
+    }
+  });
   await store.stampReleased(volume, transfer);
 }

@@ -1,5 +1,8 @@
 /** Gives the mirrors of a host their first content, and opens their devices for snapshots. */
+
 import { join } from 'node:path';
+import { assert } from '@n3x/core/base/assert';
+import { holdsFiles } from '@n3x/core/model/volume/volume';
 import type { MirrorAction, MirrorSource, OpenMirror } from '@n3x/core/ports/mirrors';
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
@@ -34,6 +37,7 @@ export class MirrorData {
     const { exec, source } = this.#options;
     return this.#fill(this.#locate(mirror.pool, mirror.name), undefined, async (device) => {
       if (device === undefined) return;
+      assert(!holdsFiles(fsType), 'a mirror is a disk');
       if (from === undefined) return await makeFileSystem(exec, device.path, fsType, label);
       const image = await source?.(from);
       if (image === undefined || image.bytes > (await device.bytes()))

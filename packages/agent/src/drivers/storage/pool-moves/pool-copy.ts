@@ -2,20 +2,24 @@
  * The copy of a volume in another pool of its host, from its creation to the rename that makes it the volume. A
  * volume's stamp is the file `stamp.json` that describes it. `move` is the index in the log that identifies this move.
  */
+
 import { dirname, join } from 'node:path';
 import type { VolumeAction } from '@n3x/core/ports/volumes';
 import { syncDirectory } from '../../../base/atomic-file.ts';
-import { rename, rm } from '../../../base/disk.ts';
+import { mkdir, readlink, rename, rm, symlink } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists } from '../../../base/files.ts';
 import { pause } from '../../../base/waiting.ts';
 import { requirePoolSpace } from '../copy/copy-link.ts';
 import { CHUNK_BYTES, COPY_FILE, type CopyImage } from '../copy/copy-store.ts';
 import { copyData } from '../images/image-data.ts';
+import { DirectoryPool } from '../pools/directory-pool.ts';
 import { IMAGE_FILE, usableFreeBytes } from '../pools/pool-driver.ts';
-import { mountPointOf } from '../volumes/share-mounts.ts';
+import { isPooled, pooledPath, readUsage, writeSite, writeUsage } from '../volumes/site.ts';
+import { copyDurably, toPool } from '../volumes/site-moves.ts';
 import { writeStamp } from '../volumes/stamp.ts';
-import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
+import type { FoundVolume } from '../volumes/volume-data.ts';
+import type { VolumeStore } from '../volumes/volume-store.ts';
 
 const MIB = 1_048_576;
 /** Time in ms between two checks of the free space, and between two records of the progress. */
@@ -25,7 +29,7 @@ const CHECK_MS = 1_000;
 export type CopyOrder = Extract<VolumeAction, { type: 'copyToPool' }>;
 
 async function findSource(store: VolumeStore, { volume }: CopyOrder): Promise<FoundVolume> {
-  const source = await store.find(volume);
+  const source = await store.findAs(volume);
   if (source !== undefined) return source;
   throw new DriverFailure('VolumeMissing', `volume ${volume.name} is not in the pool ${volume.pool}`, true);
 }
@@ -43,9 +47,19 @@ export class PoolCopy {
   readonly destination: string;
   readonly #store: VolumeStore;
   readonly #order: CopyOrder;
+  /** Whether the data stays at its site, or is copied as plain files. */
+  readonly #keepsSite: boolean;
   #checkedMs = performance.now();
 
-  private constructor(store: VolumeStore, order: CopyOrder, source: FoundVolume, target: CopyImage, to: string) {
+  private constructor(
+    store: VolumeStore,
+    order: CopyOrder,
+    source: FoundVolume,
+    target: CopyImage,
+    to: string,
+    keepsSite = false,
+  ) {
+    this.#keepsSite = keepsSite;
     this.#store = store;
     this.#order = order;
     this.source = source;
@@ -57,14 +71,28 @@ export class PoolCopy {
   static async create(store: VolumeStore, order: CopyOrder): Promise<PoolCopy> {
     const { volume, pool, move } = order;
     const source = await findSource(store, order);
-    if (volume.fsType === 'share' && (await mountPointOf(source.image)) !== undefined)
-      throw new DriverFailure('Unsupported', `the share ${volume.name} is mounted: stop its VM first`, false);
     const inTargetPool = { uid: volume.uid, pool };
     const destination = await store.directory(inTargetPool);
     const target = (await exists(destination)) ? undefined : await store.openCopy(inTargetPool, move);
     if (target === undefined)
       throw new DriverFailure('VolumeUnstamped', `${destination} has another image of the volume: move it away`, true);
     const { driver, directory } = target;
+    if (source.fsType === 'folder' && !source.sited.isFolder)
+      throw new DriverFailure(
+        'Unsupported',
+        `the share ${volume.name} is mounted: restart its VM once, and stop it`,
+        false,
+      );
+    if (
+      order.guest === undefined &&
+      (source.sited.isFolder || (source.site !== undefined && driver instanceof DirectoryPool))
+    ) {
+      await target.claim({ ...source.stamp, imageBytes: source.bytes });
+      return new PoolCopy(store, order, source, target, destination, true);
+    }
+    // The new pool knows nothing of a stash.
+    if (source.site?.state === 'parked')
+      await store.change(source, ({ sited, site }) => (site ? toPool(sited, site) : Promise.resolve()));
     requirePoolSpace(
       `volume ${volume.name}`,
       pool,
@@ -109,6 +137,7 @@ export class PoolCopy {
 
   /** Copies the data of the source, without its holes. `watch` runs now and then, and may end the copy by a rejection. */
   async fill(signal: AbortSignal, watch?: () => Promise<void>): Promise<void> {
+    if (this.#keepsSite) return;
     const finished = new AbortController();
     const stopSignal = AbortSignal.any([signal, finished.signal]);
     let doneBytes = 0;
@@ -130,8 +159,23 @@ export class PoolCopy {
    * directory is renamed to {@link destination}.
    */
   async stamp(): Promise<void> {
+    if (this.#keepsSite) await this.#store.change(this.source, (source) => this.#copyFiles(source));
     const { stamp } = await findSource(this.#store, this.#order);
     await writeStamp(this.target.directory, { ...stamp, move: this.#order.move });
+  }
+
+  /** Copies the record of the site, and whatever the old pool has of the data. */
+  async #copyFiles({ directory: from, sited: { isFolder }, site, stamp, usedBytes }: FoundVolume): Promise<void> {
+    const { directory } = this.target;
+    if (await isPooled(from, isFolder)) {
+      await this.#store.requireRoomForFiles(this.#order.pool, `volume ${stamp.name}`, usedBytes);
+      await mkdir(dirname(pooledPath(directory, isFolder)), { recursive: true, mode: 0o700 });
+      await copyDurably(pooledPath(from, isFolder), pooledPath(directory, isFolder));
+    } else if (!isFolder) await symlink(await readlink(join(from, IMAGE_FILE)), this.image);
+    const usage = await readUsage(from);
+    if (usage !== undefined) await writeUsage(directory, usage);
+    if (site !== undefined) await writeSite(directory, site);
+    await this.#store.grantToRunners(directory, stamp.fsType);
   }
 
   /** Turns the stamped copy into the volume, by renaming it. Only for a volume that nobody writes to. */

@@ -13,6 +13,7 @@ import { copyFile, open, readFile, rm, stat, statfs, writeFile } from '../../../
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { errorCode, isFull, isMissing, unlessMissing } from '../../../base/files.ts';
+import { mountOf } from '../../../base/mounts.ts';
 import { allowsNoCow } from './btrfs-health.ts';
 import { directoryHealth } from './directory-health.ts';
 import { countExtents, differingRanges, joinRanges, listExtents } from './extents.ts';
@@ -78,7 +79,13 @@ export class DirectoryPool implements PoolDriver {
         return { backend, snapshots: 'instant', changes: false, note };
       }
       const why = msPerExtent === undefined ? 'only btrfs and XFS have reflinks' : 'it was made without reflinks';
-      return { backend, snapshots: 'copy', changes: false, note: `snapshots are full copies: ${why}` };
+      return {
+        backend,
+        snapshots: 'copy',
+        changes: false,
+        replicates: true,
+        note: `snapshots are full copies: ${why}`,
+      };
     } catch (error) {
       const note = isMissing(error) ? 'its directory does not exist' : String(error).slice(0, 256);
       return { backend: 'directory', snapshots: 'none', changes: false, note };
@@ -116,7 +123,7 @@ export class DirectoryPool implements PoolDriver {
 
   async snapshotMs(directory: string): Promise<number> {
     const { msPerExtent } = await this.#backend();
-    if (msPerExtent === undefined || !(await this.#hasReflinks())) {
+    if (msPerExtent === undefined || !(await this.clonesFrom(imageIn(directory)))) {
       return Math.ceil(((await this.size(directory))?.usedBytes ?? 0) / COPY_BYTES_PER_MS);
     }
     return Math.ceil(((await countExtents(this.#exec, imageIn(directory))) ?? 0) * msPerExtent);
@@ -156,7 +163,9 @@ export class DirectoryPool implements PoolDriver {
 
   async data(directory: string): Promise<readonly ByteRange[]> {
     const { size } = await stat(imageIn(directory));
-    const extents = (await this.#backend()).hasExtents ? await listExtents(this.#exec, imageIn(directory)) : undefined;
+    const extents = (await this.#backend(imageIn(directory))).hasExtents
+      ? await listExtents(this.#exec, imageIn(directory))
+      : undefined;
     return joinRanges(extents ?? [{ offset: 0, length: size }], size);
   }
 
@@ -181,8 +190,17 @@ export class DirectoryPool implements PoolDriver {
     );
   }
 
-  async #backend(): Promise<Backend> {
-    return BACKENDS.get((await statfs(this.#path)).type) ?? { name: 'directory' };
+  /** Whether a copy of a path in this pool shares its blocks. The data of a volume may lie on another file system. */
+  async clonesFrom(path: string): Promise<boolean> {
+    if (!(await this.#hasReflinks())) return false;
+    return (
+      (await stat(path)).dev === (await stat(this.#path)).dev ||
+      (await mountOf(path))?.device === (await mountOf(this.#path))?.device
+    );
+  }
+
+  async #backend(path = this.#path): Promise<Backend> {
+    return BACKENDS.get((await statfs(path)).type) ?? { name: 'directory' };
   }
 
   /** Whether snapshots are reflinks. XFS can be made without them, so only a trial tells. */
@@ -212,7 +230,7 @@ export class DirectoryPool implements PoolDriver {
     const target = imageIn(to);
     await rm(target, { force: true });
     if (isApart === true) return await copySmall(source, target);
-    if (!(await this.#hasReflinks())) return await this.#copy(source, target, signal);
+    if (!(await this.clonesFrom(source))) return await this.#copy(source, target, signal);
     // btrfs clones only between files that agree on NOCOW, and images on a RAID lack the flag. So after EINVAL,
     // retry with the flag on the target's directory, and then without it.
     const flagsToTry: ('+C' | '-C')[] = (await this.#backend()).name === 'btrfs' ? ['+C', '-C'] : [];

@@ -1,17 +1,10 @@
-/**
- * Creates the file system of a new image with the host's tools, as a runner of microvm.nix would. The type `share` is
- * an ext4 that the host mounts and shares with the guest.
- */
+/** Creates the file system of a new image with the host's tools, as a runner of microvm.nix would. */
 
 import { type FileSystem, fileSystemLabel } from '@n3x/core/model/volume/volume';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import type { Owner } from '../../../base/owner.ts';
 
 const MKFS_TIMEOUT_MS = 600_000;
-
-/** A share gets twice ext4's usual number of inodes, because its user has not chosen its size. */
-export const SHARE_BYTES_PER_INODE = 8192;
 
 /** Options for unattended use, and the option for the label (mke2fs(8), mkfs.xfs(8), mkfs.btrfs(8), mkfs.fat(8)). */
 const ARGUMENTS = {
@@ -21,7 +14,6 @@ const ARGUMENTS = {
   xfs: { quiet: ['-q', '-f'], label: '-L' },
   btrfs: { quiet: ['-q', '-f'], label: '-L' },
   vfat: { quiet: [], label: '-n' },
-  share: { quiet: ['-q', '-F', '-T', 'default', '-m', '0', '-i', String(SHARE_BYTES_PER_INODE)], label: '-L' },
 };
 
 /**
@@ -30,7 +22,6 @@ const ARGUMENTS = {
  */
 const FOR_OLD_GUESTS: Partial<Record<FileSystem, readonly string[][]>> = {
   ext4: [['-O', '^orphan_file']],
-  share: [['-O', '^orphan_file']],
   xfs: [
     ['-i', 'exchange=0', '-n', 'parent=0'],
     ['-i', 'nrext64=0'],
@@ -44,25 +35,21 @@ const FOR_OLD_GUESTS: Partial<Record<FileSystem, readonly string[][]>> = {
  */
 export interface Declared {
   readonly label?: string | undefined;
-  /** The owner of a share's root directory. */
-  readonly owner?: Owner | undefined;
 }
 
 /** Creates a file system in an image. Rejects with `DriverFailure` `FileSystemFailed` or `DiskFull`. */
 export async function makeFileSystem(
   exec: Exec,
   image: string,
-  fsType: FileSystem,
+  fsType: Exclude<FileSystem, 'share' | 'folder'>,
   name: string,
   declared?: Declared,
 ): Promise<void> {
   if (fsType === 'none') return;
-  const tool = `mkfs.${fsType === 'share' ? 'ext4' : fsType}`;
+  const tool = `mkfs.${fsType}`;
   const { quiet, label } = ARGUMENTS[fsType];
   const labelText = declared === undefined ? fileSystemLabel(name, fsType) : declared.label;
   const extraArgs = labelText ? [label, labelText] : [];
-  if (fsType === 'share' && declared?.owner)
-    extraArgs.push('-E', `root_owner=${declared.owner.uid}:${declared.owner.gid}`);
   const env = toolEnvironment();
   const features = [...(FOR_OLD_GUESTS[fsType] ?? [])];
   const run = () =>

@@ -2,8 +2,10 @@
  * Interfaces for reading and receiving the images of a host's snapshots. A part is one volume of a snapshot. A snapshot
  * is whole when all its data is on this host.
  */
+
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { PartRef } from '@n3x/core/ports/snapshots';
+import type { ReadableFolder } from '../folders/folder-stream.ts';
 import type { ByteRange, PoolDriver } from './pool-driver.ts';
 
 /** An image that is open for reading. */
@@ -37,6 +39,8 @@ export interface PooledImage {
   readonly driver: PoolDriver;
   /** Set if the data comes from a view. The driver then has no image in the directory. */
   readonly view?: ImageView;
+  /** Set for a folder, which has no image either. `tree` is its copy in the pool, if it has one. */
+  readonly folder?: ReadableFolder & { readonly tree?: string | undefined; readonly isChanging?: boolean };
 }
 
 /** The images of a host's snapshots. */

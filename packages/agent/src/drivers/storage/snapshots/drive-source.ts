@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { LENT_FILE } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
-import type { FoundVolume } from '../volumes/volume-store.ts';
+import type { FoundVolume } from '../volumes/volume-data.ts';
 import type { MirrorSource } from './mirror-source.ts';
 
 /** A volume that a running guest may have as a drive. */

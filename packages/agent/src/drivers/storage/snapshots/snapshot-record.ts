@@ -27,6 +27,8 @@ const recordSchema = z.object({
    * - `released`: those views have ended.
    */
   state: z.enum(['partial', 'received', 'whole', 'view', 'released']),
+  /** Set if it is `released` because a volume has got its files. */
+  isUsedUp: z.literal(true).optional(),
   copiedBytes: z.int().min(0),
   /** For a replica: how much of it has been compared with its source, which is done a slice per fetch. */
   comparedPercent: z.int().optional(),

@@ -6,7 +6,7 @@
  *     <pool>/snapshots/<id>/<uid>/volume.img   the image of one volume
  *
  * Instead of an image, a volume may have a view, which reads from the volume itself (volume-view.ts), or a layer, which
- * is a base image plus changes (../copy/image-layer.ts). If another cluster or host already uses the id, the name
+ * is a base image plus changes (../copy/image-layer.ts), or a folder (folder-part.ts). If another cluster or host already uses the id, the name
  * continues with `@` and some digits.
  *
  * A snapshot has such a directory in each pool of its volumes. It is whole (complete) when all their records say so.
@@ -35,9 +35,12 @@ import type { Pool } from '../pools/pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { PoolReads } from '../pools/pool-reads.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
+import type { FoundVolume } from '../volumes/volume-data.ts';
 import { VolumePlaces } from '../volumes/volume-places.ts';
 import type { LeftoverVolume, VolumeStore } from '../volumes/volume-store.ts';
+import { FOLDER_FILE, FolderPart } from './folder-part.ts';
 import { RECORD_FILE, readRecord, type SnapshotRecord, writeRecord } from './snapshot-record.ts';
+import { SpareTrees } from './spare-trees.ts';
 import { VolumeView } from './volume-view.ts';
 
 /** The folder of a pool that has its snapshots. */
@@ -74,6 +77,7 @@ export class SnapshotStore implements SnapshotImages {
   readonly #queue = new KeyedQueue();
   /** The ids in each pool when it could last be read. */
   readonly #lastSeen = new Map<string, readonly string[]>();
+  readonly spares = new SpareTrees((pool, uid) => this.#partsOf(pool, uid));
   /** Called when a fetch has made progress. */
   onProgress: () => void = () => undefined;
 
@@ -119,6 +123,7 @@ export class SnapshotStore implements SnapshotImages {
           ...(used && { used }),
           ...(comparedPercent !== undefined && { comparedPercent }),
           ...(record?.state === 'view' && { isView: true }),
+          ...(record?.isUsedUp && { isUsedUp: true }),
         });
       } catch (error) {
         onError(observed.id, error);
@@ -132,14 +137,20 @@ export class SnapshotStore implements SnapshotImages {
     return (await this.#find(id)).record?.state === 'whole';
   }
 
-  async part({ snapshot, uid }: PartRef): Promise<(PooledImage & { readonly pool: string }) | undefined> {
+  async part({
+    snapshot,
+    uid,
+  }: PartRef): Promise<
+    (Omit<PooledImage, 'folder'> & { readonly pool: string; readonly folder?: FolderPart }) | undefined
+  > {
     const { places, record } = await this.#find(snapshot);
     const part = record?.state === 'whole' ? record.parts.find((one) => one.uid === uid) : undefined;
     if (part === undefined) return undefined;
     const image = this.#image(places, part);
     // If the part is a layer, turn it into a plain image first.
     await this.#queue.run(snapshot, () => flatten(image));
-    return { ...image, pool: part.pool };
+    const folder = await FolderPart.in(image.directory);
+    return { ...image, pool: part.pool, ...(folder && { folder }) };
   }
 
   async partOrView(ref: PartRef): Promise<PooledImage | undefined> {
@@ -148,7 +159,8 @@ export class SnapshotStore implements SnapshotImages {
     const part = record?.parts.find(({ uid }) => uid === ref.uid);
     const image = part && this.#image(places, part);
     const view = image && (await VolumeView.in(image.directory, image.driver));
-    return image && { ...image, ...(view && { view }) };
+    const folder = image && (await FolderPart.in(image.directory));
+    return image && { ...image, ...(view && { view }), ...(folder && { folder }) };
   }
 
   async viewedVolume(ref: PartRef): Promise<PooledImage | undefined> {
@@ -174,17 +186,54 @@ export class SnapshotStore implements SnapshotImages {
     return this.#queue.run(id, async () => {
       const { places, record } = await this.#find(id);
       if (record?.state !== 'view') return;
-      for (const { view } of await this.#views(places, record)) await view.end();
+      for (const { view, pool, directory } of await this.#views(places, record)) {
+        await view.end();
+        if (view instanceof FolderPart) await this.spares.keep(pool, directory);
+      }
       await writeRecords(places, { ...record, state: 'released' });
     });
+  }
+
+  /** Ends a whole snapshot, and deletes its names for the files of one part, which `volume` has too. */
+  useUp({ snapshot, uid }: PartRef, volume: FoundVolume): Promise<void> {
+    return this.#queue.run(snapshot, async () => {
+      const { places, record } = await this.#find(snapshot);
+      const part = record?.parts.find((one) => one.uid === uid && one.pool === volume.pool);
+      if (part === undefined || (record?.state !== 'whole' && record?.isUsedUp !== true)) return;
+      const image = this.#image(places, part);
+      await writeRecords(places, { ...record, state: 'released', isUsedUp: true });
+      const folder = await FolderPart.in(image.directory);
+      await folder?.end();
+      await this.spares.clear(image.directory);
+      if (folder !== undefined) return;
+      // As a view that has ended, it still tells other hosts that their copy of it is similar to the volume.
+      const { directory, bytes, usedBytes } = volume;
+      await VolumeView.record(image, { format: 1, volume: directory, bytes, usedBytes, file: '' });
+      await removeLayer(image.directory);
+      await image.driver.remove(image.directory);
+    });
+  }
+
+  /** The directories that this host's snapshots in a pool have for a volume, the newest first. */
+  async #partsOf(pool: string, uid: string): Promise<string[]> {
+    const parts: string[] = [];
+    const places = (await this.#listDirectories()).filter((place) => place.pool === pool);
+    for (const place of places.sort((a, b) => Number(b.id.slice(1)) - Number(a.id.slice(1)))) {
+      const isUsable = (await exists(join(place.path, uid))) && (await exists(join(place.path, RECORD_FILE)));
+      if (isUsable && (await this.#isOwn(place))) parts.push(join(place.path, uid));
+    }
+    return parts;
   }
 
   async #views(places: readonly SnapshotDirectory[], { parts }: SnapshotRecord) {
     const views = [];
     for (const part of parts) {
       const { directory, driver } = this.#image(places, part);
-      const view = await this.#volumes.reads.run(part.pool, () => VolumeView.in(directory, driver));
-      if (view !== undefined) views.push({ view, pool: part.pool });
+      const view = await this.#volumes.reads.run(part.pool, async () => {
+        const folder = await FolderPart.in(directory);
+        return folder?.record.isView === true ? folder : await VolumeView.in(directory, driver);
+      });
+      if (view !== undefined) views.push({ view, pool: part.pool, directory });
     }
     return views;
   }
@@ -326,6 +375,11 @@ export class SnapshotStore implements SnapshotImages {
     for (const part of await partsIn(path)) {
       await (await VolumeView.in(part, this.#volumes.driver(pool)))?.remove();
       await removeLayer(part);
+      const folder = await FolderPart.in(part);
+      await folder?.free();
+      // Its readers learn from this that the tree may change.
+      await rm(join(part, FOLDER_FILE), { force: true });
+      await this.spares.remove(pool, part, folder?.record.form !== 'tree' || folder.record.isReusable === true);
       await this.#volumes.erase(pool, part);
     }
     await clearInPool(this.#volumes.pool(pool), path);
@@ -410,7 +464,7 @@ export class SnapshotStore implements SnapshotImages {
     await writeRecords(places, { ...record, state: 'received' });
     for (const part of record.parts) {
       const { driver, directory } = this.#image(places, part);
-      if (!(await isLayer(directory))) await driver.seal(directory);
+      if (!(await isLayer(directory)) && !(await exists(join(directory, FOLDER_FILE)))) await driver.seal(directory);
     }
     await writeRecords(places, { ...record, state: 'whole' });
   }
@@ -419,7 +473,10 @@ export class SnapshotStore implements SnapshotImages {
     for (const { pool, path } of await this.#ownDirectories(id)) await this.erase(pool, path);
   }
 
-  #image(places: readonly SnapshotDirectory[], { uid, pool }: Pick<HostVolume, 'uid' | 'pool'>): PooledImage {
+  #image(
+    places: readonly SnapshotDirectory[],
+    { uid, pool }: Pick<HostVolume, 'uid' | 'pool'>,
+  ): Omit<PooledImage, 'folder'> {
     const place = places.find((one) => one.pool === pool);
     if (place === undefined) throw new DriverFailure('VolumeMissing', `the snapshot of ${uid} is gone`, true);
     return { directory: join(place.path, uid), driver: this.#volumes.snapshotDriver(pool) };
@@ -478,11 +535,15 @@ function hasViews(record: SnapshotRecord | undefined): boolean {
 }
 
 /**
- * Whether a directory has a layer or an image. The layer is checked first, because it may turn into the image
+ * Whether a directory has a layer, an image or a folder. The layer is checked first, because it may turn into the image
  * meanwhile.
  */
 async function hasImage(directory: string): Promise<boolean> {
-  return (await isLayer(directory)) || (await exists(join(directory, IMAGE_FILE)));
+  return (
+    (await isLayer(directory)) ||
+    (await exists(join(directory, IMAGE_FILE))) ||
+    (await exists(join(directory, FOLDER_FILE)))
+  );
 }
 
 /** Returns the directories of the volumes in a snapshot's directory. */

@@ -18,11 +18,12 @@ import type { Qmp } from '../../qmp/qmp.ts';
 import type { MirrorData } from '../mirrors/mirror-data.ts';
 import type { ImagePair, PoolDriver } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
-import type { VmHost } from '../volumes/share-mounts.ts';
-import type { FoundVolume, VolumeStore } from '../volumes/volume-store.ts';
+import type { FoundVolume } from '../volumes/volume-data.ts';
+import { isCopied } from '../volumes/volume-data.ts';
+import type { VolumeStore } from '../volumes/volume-store.ts';
+import { FolderCapture, NoFileSystemSnapshot } from './folder-capture.ts';
 import { type LiveCopies, stoppedDuringCopy } from './live-copies.ts';
 import { MirrorSource } from './mirror-source.ts';
-import { MountedShares } from './mounted-shares.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
 import { drivesToView, filesToView, isFirmwareVolume } from './view-choice.ts';
 import { type ViewedPart, ViewedVolumes } from './viewed-volumes.ts';
@@ -77,7 +78,6 @@ export interface TakeContext {
   readonly volumes: VolumeStore;
   readonly snapshots: SnapshotStore;
   readonly guests: Guests;
-  readonly vmHost?: VmHost;
   readonly mirrors?: Pick<MirrorData, 'hold'>;
 }
 
@@ -103,7 +103,7 @@ interface MirrorPart {
 
 /** All volumes of a snapshot. */
 interface Parts {
-  /** The volumes that are neither mirrored nor in `drives` or `files`. */
+  /** The volumes that are neither mirrored nor in `drives`, `files` or `folders`. */
   readonly plain: readonly Part[];
   /** The drives of a running guest that QEMU captures itself, as views or as clones. */
   readonly drives: readonly ViewedPart[];
@@ -111,18 +111,27 @@ interface Parts {
   readonly files: readonly Part[];
   /** The mirrored volumes that are not in `drives`. */
   readonly mirrored: readonly MirrorPart[];
-  readonly shares: MountedShares;
+  readonly folders: readonly FolderCapture[];
 }
 
 /** Performs a `take`. Rejects with a `DriverFailure` or a system error, and then leaves nothing. */
 export async function takeSnapshot(context: TakeContext, action: TakeAction, copying: Copying): Promise<void> {
+  await attempt(context, action, copying, false).catch((error: unknown) => {
+    if (!(error instanceof NoFileSystemSnapshot)) throw error;
+    return attempt(context, action, copying, true);
+  });
+}
+
+async function attempt(context: TakeContext, action: TakeAction, copying: Copying, mustCopy: boolean): Promise<void> {
   const { snapshots, guests } = context;
   const { id, vm } = action;
   if (await snapshots.has(id)) return;
   // Drop the remains of an earlier attempt, which may take the space that this one needs.
   for (const { pool } of action.volumes) await context.volumes.preparePool(pool);
   await snapshots.drop(id);
-  const unmirrored = await findVolumes(context.volumes, action);
+  const found = await findVolumes(context.volumes, action);
+  const unmirrored = found.filter(({ fsType }) => fsType !== 'folder');
+  const hasFolders = unmirrored.length < found.length;
   await using held = new AsyncDisposableStack();
   const mirrorSources = await holdMirrors(context, action, held, copying.signal);
   const guest = vm === undefined ? undefined : await guests.hold(vm, async (running) => running);
@@ -137,10 +146,16 @@ export async function takeSnapshot(context: TakeContext, action: TakeAction, cop
   const views = [...files, ...drives.flatMap(({ volume, way }) => (way === 'view' ? volume : []))].map(
     ({ uid }) => uid,
   );
-  const copyPools = await checkPools(snapshots, unmirrored, action, { views, isStopped: guest === undefined });
-  for (const { volume } of mirrorSources) copyPools.add(volume.pool);
-  const shares = held.use(new MountedShares(context.vmHost, unmirrored, copyPools));
-  await shares.flush();
+  const copied = await checkPools(snapshots, unmirrored, action, { views, isStopped: guest === undefined });
+  for (const { volume } of mirrorSources) copied.add(volume.uid);
+  const capturing = {
+    ...context,
+    action,
+    mustCopy,
+    signal: copying.signal,
+    spares: snapshots.spares,
+    isRunning: guest !== undefined,
+  };
   const partsOf = (targets: readonly PooledImage[]): Parts => {
     const part = <From>(from: From, uid: string) => {
       const to = targets[action.volumes.findIndex((one) => one.uid === uid)];
@@ -153,33 +168,41 @@ export async function takeSnapshot(context: TakeContext, action: TakeAction, cop
       mirrored: mirrorSources.flatMap((from) =>
         chosenUids.includes(from.volume.uid) ? [] : part(from, from.volume.uid),
       ),
-      shares,
+      folders: found
+        .flatMap((from) => (from.fsType === 'folder' ? part(from, from.uid) : []))
+        .map(({ from, to }) => new FolderCapture(capturing, from, to.directory)),
     };
   };
-  if (guest !== undefined && copyPools.size + drives.length > 0) {
-    return await snapshots.make(id, action.volumes, (targets) =>
-      takeWithQemu({ ...context, ...copying }, guest, action, partsOf(targets), copyPools),
-    );
-  }
-  if (vm !== undefined && copyPools.size > 0 && action.shouldRun === true) {
+  const make = (capture: (parts: Parts) => Promise<Moment>) =>
+    snapshots.make(id, action.volumes, async (targets) => {
+      const parts = partsOf(targets);
+      await using captures = new AsyncDisposableStack();
+      for (const folder of parts.folders) captures.use(folder);
+      const moment = await capture(parts);
+      for (const folder of parts.folders) await folder.finish();
+      return moment;
+    });
+  if (guest !== undefined && (copied.size + drives.length > 0 || hasFolders))
+    return await make((parts) => takeWithQemu({ ...context, ...copying }, guest, action, parts, copied));
+  if (vm !== undefined && copied.size > 0 && action.shouldRun === true) {
     const message = `${vm} is about to start, and would have to wait for a full copy: try again when it runs, or stop it first`;
     throw new DriverFailure('HostError', message, true);
   }
   // The flush may take long, so it comes before anything that makes the guest wait.
   const estimateMs = guest === undefined ? 0 : await flushAndEstimate(unmirrored);
-  await snapshots.make(id, action.volumes, async (targets) => {
-    const { plain, files, mirrored } = partsOf(targets);
+  await make(async ({ plain, files, mirrored, folders }) => {
+    for (const folder of folders) await folder.prepare();
     const clone = async (): Promise<void> => {
-      await shares.hold();
       await cloneAll(plain);
-      await shares.release();
+      await fixFolders(folders);
       for (const { from, to } of files) await viewFile(from, to);
       for (const { from, to } of mirrored) await from.copy(to);
     };
     if (vm === undefined) return await captureStopped(clone);
     return await guests.hold(vm, (currentGuest) => {
       if (currentGuest === undefined) return captureStopped(clone);
-      if (copyPools.size > 0) throw new DriverFailure('HostError', `${vm} has just started: try again`, true);
+      if (copied.size > 0 || hasFolders)
+        throw new DriverFailure('HostError', `${vm} has just started: try again`, true);
       // The instant snapshot of a single image is atomic, so only several volumes need a pause.
       return captureRunning(currentGuest, action, { estimateMs, mustPause: action.volumes.length > 1 }, clone);
     });
@@ -221,19 +244,17 @@ async function takeWithQemu(
   context: TakeContext & Copying,
   guest: RunningGuest,
   action: TakeAction,
-  { plain, drives, mirrored, shares }: Parts,
-  copyPools: ReadonlySet<string>,
+  { plain, drives, mirrored, folders }: Parts,
+  copied: ReadonlySet<string>,
 ): Promise<Moment> {
   const { guests, copies, signal } = context;
-  await shares.checkDuration();
   // The small UEFI and TPM volumes are copied in the pause, and so is a new volume that waits for the next start.
   const atMoment: Part[] = [];
   const afterwards: Part[] = [];
   for (const part of plain) {
-    const { pool, stamp, image } = part.from;
-    const isSlowDisk = copyPools.has(pool) && !isFirmwareVolume(stamp);
-    const staysAsItIs =
-      shares.isCopied(part.from) || (isSlowDisk && (await whyNoDrive(guest, action, stamp, image)) === 'readOnly');
+    const { uid, stamp, image } = part.from;
+    const isSlowDisk = copied.has(uid) && !isFirmwareVolume(stamp);
+    const staysAsItIs = isSlowDisk && (await whyNoDrive(guest, action, stamp, image)) === 'readOnly';
     (staysAsItIs ? afterwards : atMoment).push(part);
   }
   for (const { from } of mirrored) {
@@ -245,17 +266,19 @@ async function takeWithQemu(
   await using views = new ViewedVolumes(guest, drives, { signal, checkRoom });
   await views.prepare();
   const moment = await copies.after(guest, async () => {
-    await shares.flush();
+    for (const folder of folders) await folder.prepare();
+    for (const folder of folders) await folder.flush();
     const estimateMs = await flushAndEstimate(atMoment.map(({ from }) => from));
     // Pause for a copy that is not atomic, or if there are several volumes and not all are among the `drives`.
     const mustPause =
       mirroredFirmware.length > 0 ||
-      atMoment.some(({ from }) => copyPools.has(from.pool)) ||
+      atMoment.some(({ from }) => copied.has(from.uid)) ||
+      folders.some(({ needsPause }) => needsPause) ||
       action.volumes.length > Math.max(1, drives.length);
     const fixMoment = async (control: Qmp | undefined): Promise<void> => {
       await views.start(control);
-      await shares.hold();
       await cloneAll(atMoment);
+      await fixFolders(folders);
       for (const { from, to } of mirroredFirmware) await from.copy(to);
     };
     return await guests.hold(guest.name, async (now) => {
@@ -267,7 +290,6 @@ async function takeWithQemu(
     });
   });
   await cloneAll(afterwards);
-  await shares.release();
   for (const part of mirrored) if (!mirroredFirmware.includes(part)) await part.from.copy(part.to);
   await views.finish();
   return moment;
@@ -303,9 +325,10 @@ async function holdMirrors(
 async function findVolumes(store: VolumeStore, { volumes }: TakeAction): Promise<FoundVolume[]> {
   const all: FoundVolume[] = [];
   for (const volume of volumes.filter(({ mirror }) => mirror === undefined)) {
-    const found = await store.find(volume);
+    const found = await store.findAs(volume);
     if (found === undefined) {
-      throw new DriverFailure('VolumeMissing', `the volume ${volume.name} is not in the pool ${volume.pool}`, true);
+      const where = volume.declared?.path.startsWith('/') ? `at ${volume.declared.path}` : `in the pool ${volume.pool}`;
+      throw new DriverFailure('VolumeMissing', `the volume ${volume.name} is not ${where}`, true);
     }
     if (found.epoch < volume.writer) {
       const message = `the volume ${volume.name} on this host is older than the last write to it: it is from an old disk or a copy`;
@@ -317,7 +340,7 @@ async function findVolumes(store: VolumeStore, { volumes }: TakeAction): Promise
 }
 
 /**
- * Rejects unless every pool supports snapshots and has enough free space. Returns the pools whose snapshots are copies.
+ * Rejects unless every pool supports snapshots and has enough free space. Returns the uids of the volumes whose snapshots are copies.
  * `views` has the uids of the volumes that need no space.
  */
 async function checkPools(
@@ -334,7 +357,7 @@ async function checkPools(
       const why = abilities?.note === undefined ? '' : `: ${abilities.note}`;
       throw new DriverFailure('Unsupported', `the pool ${pool} cannot take snapshots${why}`, false);
     }
-    if (abilities.snapshots === 'copy') copying.add(pool);
+    for (const volume of volumes) if (await isCopied(volume)) copying.add(volume.uid);
     // The files of a stopped guest are read in place, so its backup works in a pool that is nearly full.
     if (
       isStopped &&
@@ -342,9 +365,12 @@ async function checkPools(
       views.length > 0
     )
       continue;
-    const usedBytes = volumes.reduce((sum, volume) => sum + (views.includes(volume.uid) ? 0 : volume.usedBytes), 0);
+    const usedBytes = volumes.reduce(
+      (sum, { uid, usedBytes }) => sum + (copying.has(uid) && !views.includes(uid) ? usedBytes : 0),
+      0,
+    );
     const promisedMib = action.volumes.find((volume) => volume.pool === pool)?.promisedMib;
-    await (abilities.snapshots === 'copy'
+    await (volumes.some(({ uid }) => copying.has(uid))
       ? snapshots.checkRoom(pool, usedBytes, promisedMib)
       : snapshots.checkRoom(pool, 0));
   }
@@ -375,6 +401,11 @@ async function cloneAll(parts: readonly Part[]): Promise<void> {
   }
   // Every pool must have finished before the directories may be deleted.
   const results = await Promise.allSettled([...byDriver].map(([driver, pairs]) => driver.snapshot(pairs)));
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
+}
+
+async function fixFolders(folders: readonly FolderCapture[]): Promise<void> {
+  const results = await Promise.allSettled(folders.map((folder) => folder.fix()));
   for (const result of results) if (result.status === 'rejected') throw result.reason;
 }
 

@@ -2,11 +2,14 @@
  * Chooses which volumes of a snapshot become views instead of images. A view reads the snapshot's data from the volume
  * itself (volume-view.ts). docs/internals/decisions/changed-blocks.md has the measurements.
  */
+
 import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
+import { holdsFiles } from '@n3x/core/model/volume/volume';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
-import type { FoundVolume } from '../volumes/volume-store.ts';
+import type { FoundVolume } from '../volumes/volume-data.ts';
+import { isCopied } from '../volumes/volume-data.ts';
 import { type DriveSource, deviceSource, fileSource } from './drive-source.ts';
 import type { MirrorSource } from './mirror-source.ts';
 import { type Drive, drivesOf } from './viewed-volumes.ts';
@@ -25,12 +28,7 @@ export function isFirmwareVolume(volume: Pick<HostVolume, 'name' | 'fsType'>): b
 
 /** Whether a volume is a disk of its guest, and a file. */
 function isDiskFile({ driver, stamp }: FoundVolume): boolean {
-  return driver instanceof DirectoryPool && stamp.fsType !== 'share' && !isFirmwareVolume(stamp);
-}
-
-/** Whether each snapshot of a volume is a full copy. */
-async function isCopied({ driver }: FoundVolume): Promise<boolean> {
-  return (await driver.abilities()).snapshots === 'copy';
+  return driver instanceof DirectoryPool && !holdsFiles(stamp.fsType) && !isFirmwareVolume(stamp);
 }
 
 /** The disks of a stopped guest that a backup reads in place, because a snapshot would be a full copy. */

@@ -3,6 +3,7 @@
  * `view.json`, in place of the snapshot's image. For a running guest, QEMU provides the old data
  * (../../guests/disk-views.ts). For a stopped guest, the view is the volume's file, until that changes.
  */
+
 import { join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { describeError } from '@n3x/core/base/errors';
@@ -29,6 +30,7 @@ import { intersect, span, union } from '../copy/ranges.ts';
 import { isZero } from '../copy/zeros.ts';
 import { type ByteRange, IMAGE_FILE, type PoolDriver } from '../pools/pool-driver.ts';
 import type { ImageReader, ImageView, PooledImage } from '../pools/snapshot-images.ts';
+import { isPooled } from '../volumes/site.ts';
 import { STAMP_FILE } from '../volumes/stamp.ts';
 
 /** Name of the record of a view. */
@@ -216,7 +218,8 @@ export class VolumeView implements ImageView {
    * the volume, only the differences have to be sent.
    */
   async keepVolume(): Promise<void> {
-    if (this.#volume === undefined) return;
+    // An image at a site is not n3x's to keep.
+    if (this.#volume === undefined || !(await isPooled(this.#volume.directory, false))) return;
     const formerDirectory = join(this.#directory, FORMER_FOLDER);
     await mkdir(formerDirectory, { recursive: true });
     await unlessMissing(link(join(this.#volume.directory, IMAGE_FILE), join(formerDirectory, IMAGE_FILE)), 'EEXIST');

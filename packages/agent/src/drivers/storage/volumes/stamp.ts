@@ -24,6 +24,8 @@ const stampSchema = z.strictObject({
   move: z.int().min(1).optional(),
   /** Raft index of the last time that the volume was released: its data was put back into its VM's directory. */
   released: z.int().min(1).optional(),
+  /** Set while a snapshot may have the same files, by hard links. Nobody may write to them then. */
+  isBorrowed: z.literal(true).optional(),
 });
 /** The record next to an image. */
 export type Stamp = z.infer<typeof stampSchema>;

@@ -1,14 +1,18 @@
 /** Copies a moving volume from another host to this one. Only the ranges that differ are sent. */
+
+import { join } from 'node:path';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { CopyLink, type LinkOptions } from '../copy/copy-link.ts';
 import { TRUST_MS } from '../copy/copy-receipt.ts';
 import { CHUNK_BYTES, type CopyImage } from '../copy/copy-store.ts';
 import { type Received, type Receiving, receiveRanges } from '../copy/range-receiver.ts';
+import { receiveFolder } from '../folders/folder-stream.ts';
+import { TREE } from '../folders/folder-tree.ts';
 import type { VolumeStore } from './volume-store.ts';
 
 /** Everything that a copy needs. */
 export interface CopyOptions extends LinkOptions {
-  readonly store: Pick<VolumeStore, 'openCopy'>;
+  readonly store: Pick<VolumeStore, 'openCopy' | 'pool' | 'requireRoomForFiles'>;
   readonly volume: HostVolume;
   /** Raft index at which the move began. */
   readonly move: number;
@@ -27,10 +31,39 @@ export async function copyVolume(options: CopyOptions): Promise<Received | undef
   const { store, volume, move, onDurable } = options;
   const image = await store.openCopy(volume, move);
   if (image === undefined || image.isWhole) return undefined;
-  const received = await CopyLink.use(`volume ${volume.uid}`, options, (link) => receive(options, link, image));
+  const received = await CopyLink.use(`volume ${volume.uid}`, options, (link) =>
+    (volume.fsType === 'folder' ? receiveFiles : receive)(options, link, image),
+  );
   await image.finish();
   onDurable();
   return received;
+}
+
+function receiveFiles(
+  { store, volume, move, base, onDurable }: CopyOptions,
+  link: CopyLink,
+  image: CopyImage,
+): Promise<Received> {
+  let imageBytes = 0;
+  return receiveFolder({
+    link,
+    wanted: { uid: volume.uid, move },
+    pool: store.pool(volume.pool),
+    tree: join(image.directory, TREE),
+    base: base?.folder?.tree,
+    checkRoom: (bytes) => store.requireRoomForFiles(volume.pool, link.what, bytes),
+    async begin(stamp) {
+      if (stamp === undefined) throw link.broken('it has no stamp');
+      imageBytes = stamp.sizeMib * 1_048_576;
+      if (!image.canContinueFrom({ ...stamp, imageBytes })) await image.clear();
+      await image.claim({ ...stamp, imageBytes });
+      onDurable();
+    },
+    async onProgress(bytes) {
+      await image.recordProgress(Math.floor(Math.min(bytes, imageBytes) / CHUNK_BYTES));
+      onDurable();
+    },
+  });
 }
 
 function receive({ volume, move, base, onDurable }: CopyOptions, link: CopyLink, image: CopyImage): Promise<Received> {

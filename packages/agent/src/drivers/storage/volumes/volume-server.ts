@@ -2,6 +2,8 @@
  * Sends the data of volumes, snapshots and images to the hosts that copy them, called readers, and decides who may read
  * what.
  */
+
+import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volumes/serving';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -11,8 +13,15 @@ import type { Pace } from '../../../base/pace.ts';
 import { CopyChannel, IDLE_TIMEOUT_MS } from '../copy/copy-channel.ts';
 import { decode, encode, KIND, type LiveLink, MAX_QUESTION_BYTES, type Opening } from '../copy/range-frames.ts';
 import { type Sending, sendRanges } from '../copy/range-sender.ts';
+import { indexTo } from '../folders/folder-index.ts';
+import type { ReadableFolder } from '../folders/folder-stream.ts';
+import { sendFolder } from '../folders/folder-stream.ts';
+import { INDEX } from '../folders/folder-tree.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
-import type { FoundVolume, VolumeStore } from './volume-store.ts';
+import { siteFingerprint } from './site.ts';
+import { refuseMountsIn } from './site-moves.ts';
+import type { FoundVolume } from './volume-data.ts';
+import type { VolumeStore } from './volume-store.ts';
 
 /**
  * Maximum number of volumes, snapshots and images that this host sends at a time. The limits are separate, so that
@@ -24,7 +33,7 @@ const REAUTHORIZE_MS = 2_000;
 
 /** Everything that serving needs. */
 export interface VolumeServerOptions {
-  readonly store: Pick<VolumeStore, 'find'>;
+  readonly store: Pick<VolumeStore, 'findAs' | 'isUsedByOthers'>;
   /** Whether a host may read a volume now. */
   readonly mayServe: (readerId: NodeId, request: VolumeRequest) => ServedVolume;
   readonly snapshots: Pick<SnapshotImages, 'partOrView'>;
@@ -51,6 +60,23 @@ class Refusal extends Error {
     super(message);
     this.retriable = retriable;
   }
+}
+
+/** The data of a volume that no guest has. */
+async function readable({ directory, driver, fsType, files: path }: FoundVolume): Promise<PooledImage> {
+  if (fsType !== 'folder') return { directory, driver };
+  if (path === undefined) throw new Refusal('its folder is being moved', true);
+  await refuseMountsIn(path);
+  const fingerprint = await siteFingerprint(directory);
+  const folder: ReadableFolder = {
+    source: async () => ({ path }),
+    index: (files, signal) => indexTo(join(directory, INDEX), files, { signal }),
+    async confirm() {
+      if (fingerprint !== (await siteFingerprint(directory)))
+        throw new Refusal('its folder has moved since the copy began', true);
+    },
+  };
+  return { directory, driver, folder };
 }
 
 /** Serves the volumes and snapshots of this host. */
@@ -132,20 +158,42 @@ export class VolumeServer {
    * Sends those ranges of a volume, snapshot or image that the reader lacks. `base` names a snapshot that the reader's
    * copy starts from.
    */
-  async #serveRanges(channel: CopyChannel, readerId: NodeId, { image, base, key, trustsBase }: Opening): Promise<void> {
+  async #serveRanges(
+    channel: CopyChannel,
+    readerId: NodeId,
+    { image, base, key, trustsBase, isFolder }: Opening,
+  ): Promise<void> {
     let sending: Sending;
     if ('snapshot' in image || 'imageId' in image) {
-      const authorize = () =>
+      const find = () =>
         'imageId' in image ? this.#allowedImage(readerId, image.imageId) : this.#allowedPart(readerId, image);
-      sending = this.#sending(channel, await authorize(), authorize);
+      const part = await find();
+      sending = this.#sending(channel, part, async () => {
+        // A volume has got the files of the snapshot, and its guest may write to them.
+        if ((await find()).view !== undefined && part.view === undefined)
+          throw new Refusal('the snapshot has ended', true);
+      });
     } else {
       const found = await this.#allowedVolume(readerId, image);
-      const { name, sizeMib, fsType, epoch } = found.stamp;
+      if (await this.#options.store.isUsedByOthers(found))
+        throw new Refusal(
+          `another microVM there uses ${found.site?.path} too: mark that with \`n3xctl volume adopt VM PATH --shared\``,
+          false,
+        );
+      const { name, epoch } = found.stamp;
+      const { sizeMib, fsType } = found.fsType === 'folder' ? { ...found, fsType: found.fsType } : found.stamp;
       // A VM that starts here meanwhile may write between two reads, which makes the sent data inconsistent. So the
       // epoch must stay the same.
       const authorize = () => this.#allowedVolume(readerId, image, epoch);
-      sending = { ...this.#sending(channel, found, authorize), stamp: { name, sizeMib, fsType, epoch } };
+      sending = {
+        ...this.#sending(channel, await readable(found), authorize),
+        stamp: { name, sizeMib, fsType, epoch },
+      };
     }
+    const { folder } = sending.image;
+    if ((folder !== undefined) !== (isFolder === true))
+      throw new Refusal(`it is ${folder ? 'a' : 'no'} folder there`, true);
+    if (folder !== undefined) return await sendFolder({ ...sending, folder });
     const baseImage = base && (await this.#options.snapshots.partOrView(base));
     await sendRanges(sending, Buffer.from(key, 'hex'), baseImage, trustsBase);
   }
@@ -185,7 +233,7 @@ export class VolumeServer {
     const { uid, move } = request;
     const before = this.#options.mayServe(readerId, { uid, move });
     if (!before.ok) throw new Refusal(before.message, true);
-    const found = await this.#options.store.find(before.volume);
+    const found = await this.#options.store.findAs(before.volume);
     if (found === undefined) throw new Refusal(`volume ${uid} is not on its disk`, true);
     if (epoch !== undefined && found.epoch !== epoch)
       throw new Refusal(`volume ${uid} has changed since the copy began`, true);

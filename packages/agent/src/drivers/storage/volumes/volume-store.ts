@@ -2,6 +2,8 @@
  * Stores the volumes in the pools of a host:
  *
  *     <pool>/<uid>/volume.img   the image: a sparse file, or a link to a device (../pools/pool-driver.ts)
+ *     <pool>/<uid>/tree/files   in place of an image, a folder
+ *     <pool>/<uid>/site.json    for data that lies at the guest's own path instead (site.ts)
  *     <pool>/<uid>/stamp.json   the stamp: which volume it is, and its last writer
  *     <pool>/.<uid>.new/        a volume being created. For a restore, it survives a failure (fill-progress.ts)
  *     <pool>/.<uid>.copy/       a copy from another host or pool (../copy/copy-store.ts)
@@ -16,12 +18,14 @@
 
 import { basename, join } from 'node:path';
 import { isForgottenVolume } from '@n3x/core/host/marks';
+import { mustVacate } from '@n3x/core/host/volumes/own-data';
 import type { AttachedVolume, HostVolume } from '@n3x/core/model/volume/volume';
+import { holdsFiles } from '@n3x/core/model/volume/volume';
 import type { Mark } from '@n3x/core/ports/mark';
 import type { FoundVolumes, ObservedVolume } from '@n3x/core/ports/volumes';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { closeToOthers } from '../../../base/close-file.ts';
-import { chmod, lstat, mkdir, open, readlink, realpath, rename, rm, rmdir, stat } from '../../../base/disk.ts';
+import { chmod, lstat, mkdir, open, readlink, realpath, rename, rm, rmdir, stat, statfs } from '../../../base/disk.ts';
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure, FileRefused } from '../../../base/failure.ts';
 import { exists, isFull, isMissing, unlessCode, unlessMissing } from '../../../base/files.ts';
@@ -29,7 +33,11 @@ import { discard, makeReadOnlyFor, replaceLink, trustedEntry } from '../../../ba
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { type MemberView, readMark } from '../../../base/mark.ts';
 import type { Owner } from '../../../base/owner.ts';
+import { requirePoolSpace } from '../copy/copy-link.ts';
 import { COPY_FILE, CopyImage, readCopy } from '../copy/copy-store.ts';
+import { TREE } from '../folders/folder-tree.ts';
+import { unmountShare } from '../folders/share-image.ts';
+import { removeTree } from '../folders/tools.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { makeFileSystem } from '../pools/file-system.ts';
 import { clearInPool } from '../pools/own-files.ts';
@@ -40,8 +48,11 @@ import { PoolReads } from '../pools/pool-reads.ts';
 import { FILL_FILE, type FillProgress, isAwaitedFill, readFillProgress, writeFillProgress } from './fill-progress.ts';
 import { surveyPools } from './pool-survey.ts';
 import { poolDriver } from './pool-types.ts';
-import { isNearlyFull } from './share-mounts.ts';
+import { isPooled, OWN, pooledPath, readSite } from './site.ts';
+import { leaveSite, park, settleSite } from './site-moves.ts';
 import { readStamp, type Stamp, writeStamp } from './stamp.ts';
+import type { FoundVolume } from './volume-data.ts';
+import { createFolder, measureFolder, ownFiles, readVolume, unpack } from './volume-data.ts';
 import { type Place, type PlaceKind, VolumePlaces } from './volume-places.ts';
 
 const VOLUME_UID = /^v\d{1,16}-\d{1,4}$/;
@@ -63,17 +74,7 @@ export interface VolumeStoreOptions {
   readonly member?: MemberView;
   /** Limits the time of reads. */
   readonly reads?: PoolReads;
-}
-
-/** A volume on the disk. */
-export interface FoundVolume extends ObservedVolume {
-  readonly image: string;
-  readonly directory: string;
-  readonly stamp: Stamp;
-  readonly driver: PoolDriver;
-  /** Size of the image. */
-  readonly bytes: number;
-  readonly sizeMib: number;
+  readonly isUsedByOthers?: (volume: FoundVolume) => Promise<boolean>;
 }
 
 /** A volume that another cluster or host left, or that the cluster has forgotten. */
@@ -196,15 +197,74 @@ export class VolumeStore {
       await unlessCode(makeReadOnlyFor(path, this.#options.owner), 'EROFS');
   }
 
-  async #read(volume: Pick<HostVolume, 'uid' | 'pool'>, directory: string): Promise<FoundVolume | undefined> {
-    const stamp = await readStamp(directory);
-    if (stamp === undefined || stamp.uid !== volume.uid) return undefined;
-    const { uid, pool } = volume;
-    const driver = this.driver(pool);
-    const size = await driver.size(directory);
-    if (size === undefined) return undefined;
-    const sizes = { ...size, sizeMib: Math.floor(size.bytes / MIB) };
-    return { uid, pool, epoch: stamp.epoch, ...sizes, image: join(directory, IMAGE_FILE), stamp, directory, driver };
+  #read({ uid, pool }: Pick<HostVolume, 'uid' | 'pool'>, directory: string): Promise<FoundVolume | undefined> {
+    return readVolume({ uid, pool, directory, driver: this.driver(pool), poolPath: this.pool(pool) });
+  }
+
+  /** This host's volumes that have a site or hold the files of a share, in the pools that work. */
+  async withPaths(): Promise<FoundVolume[]> {
+    const all: FoundVolume[] = [];
+    for (const { name: pool, ...rest } of this.pools) {
+      for (const { uid, kind, path } of await this.#placesIn({ name: pool, ...rest })) {
+        const read = async () =>
+          kind === 'volume' && (await this.#places.isOwn(path)) ? this.#read({ uid, pool }, path) : undefined;
+        const found = await this.reads.run(pool, read).catch(() => undefined);
+        if (found !== undefined && (found.site !== undefined || holdsFiles(found.stamp.fsType))) all.push(found);
+      }
+    }
+    return all;
+  }
+
+  /** Runs `work` in the volume's turn, once no move of its data is half done. Rejects with `VolumeMissing`. */
+  change<T>(volume: Pick<HostVolume, 'uid' | 'pool'>, work: (found: FoundVolume) => Promise<T>): Promise<T> {
+    return this.#queue.run(volume.uid, async () => {
+      let found = await this.find(volume);
+      if (found?.site !== undefined && (await settleSite(found.sited))) found = await this.find(volume);
+      if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${volume.uid} is gone`, true);
+      return await work(found);
+    });
+  }
+
+  /**
+   * Finds a volume for reading, in the form that the cluster knows. Until all hosts have folders, it knows the share of an
+   * earlier release only as an image.
+   */
+  async findAs(volume: Pick<HostVolume, 'uid' | 'pool' | 'fsType'>): Promise<FoundVolume | undefined> {
+    const found = await this.find(volume);
+    if (found === undefined || (found.site === undefined && !holdsFiles(volume.fsType))) return found;
+    if (volume.fsType === 'share' && found.fsType === 'folder') {
+      const message = `the share ${found.stamp.name} is a folder now, which the cluster does not know yet: upgrade n3x on all hosts, and try again`;
+      throw new DriverFailure('Unsupported', message, true);
+    }
+    await this.change(
+      volume,
+      async (now) => void (volume.fsType === 'folder' && now.fsType === 'share' && (await unpack(now))),
+    );
+    return await this.find(volume);
+  }
+
+  /** Whether the data of a volume must leave its site; see `mustVacate`. */
+  vacates({ uid, stamp }: FoundVolume): boolean {
+    const state = this.#options.member?.()?.state;
+    return (
+      stamp.released === undefined &&
+      (this.#options.member === undefined || (state !== undefined && mustVacate(state, uid)))
+    );
+  }
+
+  /** Whether the configuration of a guest without this volume names its site. */
+  async isUsedByOthers(volume: FoundVolume): Promise<boolean> {
+    return (await this.#options.isUsedByOthers?.(volume)) ?? false;
+  }
+
+  /** Before a volume goes: takes its data from its site, and sets aside what n3x has not made. */
+  async #giveUpSite(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<void> {
+    // A volume that cannot be read can still be removed. Its site then stays as it is.
+    const found = await this.find(volume).catch(() => undefined);
+    if (found?.stamp.fsType === 'share') await unmountShare(found.image);
+    if (found?.site === undefined) return;
+    if (this.vacates(found) && !(await this.isUsedByOthers(found))) await park(found.sited);
+    await leaveSite(found.sited);
   }
 
   /** Everything in the pools. Unreadable volumes go to `onError`. Never rejects. */
@@ -212,22 +272,22 @@ export class VolumeStore {
     const read = async (pool: string, { uid, path }: Place): Promise<ObservedVolume | undefined> => {
       const found = await this.#read({ uid, pool }, path);
       if (found !== undefined) {
-        const { epoch, usedBytes, sizeMib, stamp } = found;
-        const isShareNearlyFull = stamp.fsType === 'share' && (await isNearlyFull(found.image));
+        const { epoch, usedBytes, sizeMib, stamp, fsType = stamp.fsType, way } = found;
         return {
           uid,
           pool,
           epoch,
           usedBytes,
           sizeMib,
-          fsType: stamp.fsType,
+          fsType,
           ...(stamp.move && { move: stamp.move }),
           ...(stamp.released && { released: stamp.released }),
-          ...(isShareNearlyFull && { isNearlyFull: true }),
+          ...(way && { way }),
         };
       }
       // An image without a valid stamp still has its data, so it must count as unreadable and not as missing.
-      if ((await this.driver(pool).size(path)) === undefined) return undefined;
+      const hasData = (await isPooled(path, true)) || (await this.driver(pool).size(path)) !== undefined;
+      if (!hasData || (await readStamp(path))?.uid === uid) return undefined;
       throw new DriverFailure('VolumeUnstamped', `${path} has an image without the stamp of volume ${uid}`, true);
     };
     const parts = { reads: this.reads, places: this.#places, marks: this.#options.marks, read, onError };
@@ -297,16 +357,15 @@ export class VolumeStore {
 
   /** Creates an empty volume. An existing one stays as it is. Anything else in its place is refused. */
   create(volume: HostVolume): Promise<void> {
+    const { fsType } = volume;
+    if (holdsFiles(fsType))
+      return this.make({ ...volume, fsType: 'folder' }, async (_, directory) =>
+        measureFolder(directory, await createFolder(directory, this.#options.owner)),
+      );
     return this.make(volume, async (driver, directory) => {
       await driver.create(directory, volume.sizeMib * MIB);
       const image = await driver.open(directory);
-      await makeFileSystem(
-        this.#options.exec,
-        image,
-        volume.fsType,
-        volume.name,
-        volume.declared && { ...volume.declared, owner: this.#options.owner },
-      );
+      await makeFileSystem(this.#options.exec, image, fsType, volume.name, volume.declared);
       await syncFile(image);
       return volume.sizeMib;
     });
@@ -347,11 +406,11 @@ export class VolumeStore {
   }
 
   /**
-   * Like {@link create}, with any data. `fill` creates the image, and returns its size in MiB. `source` is as for
+   * Like {@link create}, with any data. `fill` creates the image or folder, and returns its size in MiB. `source` is as for
    * {@link fill}.
    */
   make(
-    volume: HostVolume,
+    volume: HostVolume & Pick<Stamp, 'isBorrowed'>,
     fill: (driver: PoolDriver, directory: string) => Promise<number>,
     source?: string,
   ): Promise<void> {
@@ -370,8 +429,8 @@ export class VolumeStore {
       try {
         if (!isResumed) await this.#places.sign(temporary);
         const sizeMib = await fill(this.driver(volume.pool), temporary);
-        const { uid, name, fsType } = volume;
-        await writeStamp(temporary, { format: 1, uid, name, sizeMib, fsType, epoch: 0 });
+        const { uid, name, fsType, isBorrowed } = volume;
+        await writeStamp(temporary, { format: 1, uid, name, sizeMib, fsType, epoch: 0, isBorrowed });
       } catch (error) {
         // Erase what cannot be resumed. In a full pool, erase it in any case to free its space.
         if (isFull(error) || !(await this.#isHalfFilled(volume, source))) await this.erase(volume.pool, temporary);
@@ -392,13 +451,11 @@ export class VolumeStore {
     return ((await this.driver(volume.pool).size(directory))?.bytes ?? 0) >= volume.sizeMib * MIB;
   }
 
-  /**
-   * Lets runners write the image in a directory, but not replace it. A share stays with root, because the host mounts
-   * it.
-   */
+  /** Lets runners write the image in a directory, but not replace it. The files of a share keep their owners. */
   async grantToRunners(directory: string, fsType: HostVolume['fsType']): Promise<void> {
-    if (fsType === 'share') return await chmod(directory, 0o700);
-    await this.#options.own(join(directory, IMAGE_FILE));
+    if (holdsFiles(fsType)) return await chmod(directory, 0o700);
+    if ((await readSite(directory)) === undefined || (await isPooled(directory, false)))
+      await this.#options.own(join(directory, IMAGE_FILE));
     // The umask of n3xd must not lock them out.
     if (this.#options.owner !== undefined) await chmod(directory, 0o755);
   }
@@ -408,8 +465,10 @@ export class VolumeStore {
     return this.#queue.run(uid, async () => {
       const found = await this.find({ uid, pool });
       if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${uid} is gone`, true);
+      await ownFiles(found);
       await found.driver.grow(found.directory, sizeMib * MIB);
-      if (found.stamp.sizeMib < sizeMib) await writeStamp(found.directory, { ...found.stamp, sizeMib });
+      if (found.stamp.sizeMib < sizeMib)
+        await writeStamp(found.directory, { ...found.stamp, sizeMib, isBorrowed: undefined });
       return (await this.find({ uid, pool })) ?? found;
     });
   }
@@ -420,9 +479,10 @@ export class VolumeStore {
     directory,
     stamp,
   }: Pick<FoundVolume, 'driver' | 'directory'> & { stamp?: Stamp }): Promise<void> {
+    if (holdsFiles(stamp?.fsType)) return;
     const path = await driver.open(directory);
-    // Only a block pool's link is followed, because its driver has just checked it. Files and shares need no new owner.
-    if (driver instanceof DirectoryPool || stamp?.fsType === 'share') return;
+    // Only a block pool's link is followed, because its driver has just checked it. Files need no new owner.
+    if (driver instanceof DirectoryPool) return;
     const device = await realpath(path);
     if ((await stat(device)).isBlockDevice()) await this.#options.own(device);
   }
@@ -430,22 +490,31 @@ export class VolumeStore {
   /** Deletes a directory of a pool with its image, whole or not. */
   async erase(pool: string, directory: string): Promise<void> {
     if (await exists(directory)) await this.driver(pool).remove(directory);
+    for (const name of [TREE, `${IMAGE_FILE}.partial`, `${IMAGE_FILE}${OWN}`, `${IMAGE_FILE}${OWN}.partial`])
+      await removeTree(join(directory, name));
     await clearInPool(this.pool(pool), directory);
   }
 
-  /** Removes a volume, and everything left of creating or copying it. */
-  remove(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<void> {
+  /** Removes a volume, and everything left of creating or copying it. With `isSuperseded`, another pool has it and its site. */
+  remove(volume: Pick<HostVolume, 'uid' | 'pool'>, isSuperseded = false): Promise<void> {
     return this.#queue.run(volume.uid, async () => {
+      if (!isSuperseded) await this.#giveUpSite(volume);
       await this.#throwAway(volume, 'volume');
       await this.#throwAway(volume, 'copy');
       await this.#removeLeftovers(volume, ['new']);
     });
   }
 
-  /** The free bytes of a pool, and how many of them its configuration keeps in reserve. */
-  async room(pool: string): Promise<{ freeBytes: number; reserveBytes: number }> {
-    const { freeBytes } = await this.reads.run(pool, () => this.driver(pool).room());
-    return { freeBytes, reserveBytes: (this.pools.find(({ name }) => name === pool)?.reserveMib ?? 0) * 1_048_576 };
+  /** Rejects with `DiskFull` unless the directory of a pool can take `bytes` of files beside its reserve. */
+  async requireRoomForFiles(pool: string, what: string, bytes: number, promisedMib = 0): Promise<void> {
+    const { bavail, bsize } = await this.reads.run(pool, () => statfs(this.pool(pool)));
+    requirePoolSpace(
+      what,
+      pool,
+      bavail * bsize,
+      Math.max(1, bytes),
+      ((this.#configured(pool).reserveMib ?? 0) + promisedMib) * MIB,
+    );
   }
 
   /** Free bytes for the snapshots of a volume. */
@@ -486,9 +555,13 @@ export class VolumeStore {
           throw new DriverFailure('VolumeMissing', message, true);
         }
         const { uid, name, sizeMib, fsType, epoch } = copy;
-        await writeStamp(copyDirectory, { format: 1, uid, name, sizeMib, fsType, epoch, move });
+        // A folder shares its unchanged files with the snapshot that was sent ahead.
+        const isBorrowed = fsType === 'folder' || undefined;
+        if (isBorrowed) await measureFolder(copyDirectory, pooledPath(copyDirectory, true));
+        await writeStamp(copyDirectory, { format: 1, uid, name, sizeMib, fsType, epoch, move, isBorrowed });
         await this.grantToRunners(copyDirectory, fsType);
         if (await exists(directory)) {
+          await this.#giveUpSite(volume);
           await this.#removeLeftovers(volume, ['removed']);
           await rename(directory, await this.directory(volume, 'removed'));
           await syncDirectory(pool);
@@ -520,6 +593,8 @@ export class VolumeStore {
         await this.#secureDirectories(pool.name, path);
         await closeToOthers(join(path, IMAGE_FILE));
         await discard(join(path, LENT_FILE));
+        if (kind === 'volume' && (await this.#places.isOwn(path)))
+          await this.#finishMoves({ uid, pool: pool.name }, path);
         continue;
       }
       if (kind === 'new' && isAwaitedFill(this.#options.member?.(), uid)) continue;
@@ -530,6 +605,13 @@ export class VolumeStore {
         await rmdir(path).catch(() => undefined);
       });
     }
+  }
+
+  /** Finishes what a crash has interrupted: a move between a site and its stash, or the unpacking of a share. */
+  async #finishMoves(volume: Pick<HostVolume, 'uid' | 'pool'>, directory: string): Promise<void> {
+    const found = await this.find(volume).catch(() => undefined);
+    if (found?.site !== undefined) await this.change(volume, async () => undefined);
+    if (found?.stamp.fsType === 'folder' && (await exists(found.image))) await found.driver.remove(directory);
   }
 
   /**
@@ -565,7 +647,8 @@ export class VolumeStore {
     return this.#queue.run(volume.uid, async () => {
       const found = await this.find(volume);
       if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${volume.uid} is gone`, true);
-      if (found.epoch < epoch) await writeStamp(found.directory, { ...found.stamp, epoch });
+      if (found.epoch < epoch || found.stamp.released !== undefined)
+        await writeStamp(found.directory, { ...found.stamp, epoch: Math.max(epoch, found.epoch), released: undefined });
     });
   }
 

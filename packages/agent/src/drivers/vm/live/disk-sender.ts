@@ -26,7 +26,7 @@ import { checkJob } from '../../storage/copy/job-check.ts';
 import { decode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
 import { sendRanges } from '../../storage/copy/range-sender.ts';
 import { DirectoryPool } from '../../storage/pools/directory-pool.ts';
-import type { FoundVolume } from '../../storage/volumes/volume-store.ts';
+import type { FoundVolume } from '../../storage/volumes/volume-data.ts';
 import { PATIENCE_MS, type Peer } from './peer.ts';
 import { MIB, type Sending } from './sending.ts';
 

@@ -1,0 +1,90 @@
+/** Runs the programs that list, copy and delete the files of folders. They end with n3xd. */
+
+import type { RunOptions } from '../../../base/exec.ts';
+import { exec, toolEnvironment } from '../../../base/exec.ts';
+import { DriverFailure } from '../../../base/failure.ts';
+import { exists } from '../../../base/files.ts';
+import { assertNoMounts } from '../../../base/mounts.ts';
+
+/** Time limit in ms of each program. */
+export const TOOL_MS = 7 * 24 * 3_600_000;
+
+/** What a program says about a file that its guest has deleted or replaced meanwhile. */
+const GONE =
+  /No such file|Not a directory|Is a directory|levels of symbolic|vanished|make way for|non-empty directory|No data available|changed as we read|removed before we read|File shrank|^tar: Exiting|^rsync (?:error|warning): some files/;
+
+/** The flags with which rsync keeps everything of a file, and looks into no directory that it was not given. */
+export const KEEP_ALL = ['-dlptgoDHAXS', '--numeric-ids', '--modify-window=-1'] as const;
+
+export interface ToolOptions extends Pick<RunOptions, 'input' | 'output'> {
+  readonly signal?: AbortSignal | undefined;
+  /** Its working directory, which may be on a disk that hangs. */
+  readonly within?: string;
+  /** Whether a guest changes the files meanwhile, so that some may be gone. */
+  readonly isLive?: boolean;
+}
+
+/** Runs a program, and returns its output. Anything on its standard error rejects with a `DriverFailure`. */
+export async function runTool(argv: readonly [string, ...string[]], options: ToolOptions = {}): Promise<string> {
+  const { signal, within = '/', isLive = false, ...streams } = options;
+  const { code, stdout, stderr, spawnError } = await exec(
+    ['setpriv', '--pdeathsig', 'KILL', 'env', '-C', within, ...argv],
+    {
+      env: toolEnvironment(),
+      timeoutMs: TOOL_MS,
+      ...streams,
+      ...(signal && { signal }),
+    },
+  );
+  if (signal?.aborted) throw new DriverFailure('Cancelled', 'the copy of a folder was cancelled', true);
+  const lines = stderr.split('\n').filter(Boolean);
+  const problems = isLive ? lines.filter((line) => !GONE.test(line)) : lines;
+  if (problems.length === 0 && (code === 0 || (code !== null && lines.length > 0))) return stdout;
+  if (code === 127) throw new DriverFailure('HostError', `${argv[0]} is not in the PATH of n3xd: install it`, true);
+  // The paths of confine.ts mean nothing to users.
+  const said = (spawnError ?? problems[0] ?? `${argv[0]} was ended`).replace(/\/proc\/\d+\/cwd\/\w+\/(?:\.\/)?/g, '');
+  if (/No space left|quota exceeded/.test(stderr))
+    throw new DriverFailure(
+      'DiskFull',
+      `the disk became full during the copy of a folder: free some space (${said})`,
+      true,
+    );
+  throw new DriverFailure('HostError', `cannot copy a folder: ${said}`, true);
+}
+
+/** Deletes a tree that n3x has made, or has a whole copy of. Node would need a turn of its event loop for each file. */
+export async function removeTree(path: string): Promise<void> {
+  if (!(await exists(path))) return;
+  await assertNoMounts(path);
+  await runTool(['rm', '-rf', '--one-file-system', '--', path]);
+}
+
+/** Makes all writes to the file system of a path durable. */
+export async function syncFileSystem(path: string): Promise<void> {
+  await runTool(['sync', '-f', '--', path]);
+}
+
+/**
+ * Copies a file or a tree that nobody writes to, with shared blocks where the file system can. With `--preserve=all`, cp
+ * names each attribute that it loses.
+ */
+export async function copyWhole(from: string, to: string, signal?: AbortSignal): Promise<void> {
+  await runTool(['cp', '-RPT', '--preserve=all', '--reflink=auto', '--', from, to], { signal });
+}
+
+/** Like {@link copyWhole}, by hard links. Durable when it resolves. */
+export async function linkWhole(from: string, to: string): Promise<void> {
+  await runTool(['cp', '-RPT', '--preserve=all', '--link', '--', from, to]);
+  await syncFileSystem(to);
+}
+
+/** Gives a directory the owner, mode, times, ACLs and extended attributes of another. */
+export async function copyAttributes(from: string, to: string): Promise<void> {
+  await runTool(['rsync', ...KEEP_ALL, '--exclude=*', `${from}/`, `${to}/`]);
+}
+
+/** The space in bytes that the files below a path take, on a file system that does not compress. */
+export async function contentBytes(path: string, signal?: AbortSignal): Promise<number> {
+  const argv = ['nice', 'du', '--summarize', '--block-size=1', '--', path] as const;
+  return Number.parseInt(await runTool(argv, { signal, isLive: true }), 10) || 0;
+}

@@ -1,0 +1,57 @@
+/**
+ * Recognises whose a writable image or share is, from its path on the host and its mount point in the guest:
+ *
+ * - `own`: the guest's state. n3x takes it over as soon as its VM needs a backup, a replica or a move.
+ * - `host`: it may be the host's, such as a media library. n3x takes it only by its name.
+ * - `system`: a directory of the host's system, which is never a volume.
+ * - `journal`: the guest's log, which stays on the host where it was written.
+ * - `secrets` and `store`: each host provides its own.
+ */
+
+import { type DataPlace, isBelow, isInVmDirectory, isOnDisk } from './data-place.ts';
+
+/** Where sops-nix, agenix, systemd and colmena put secrets. */
+const SECRETS = /^\/(?:run\/(?:secrets(?:-for-users)?|agenix|keys|credentials)(?:\.d)?|etc\/secrets)(?:\/|$)/;
+const STORE = /^\/nix(?:$|\/(?:store|var)(?:\/|$))/;
+const JOURNAL = '/var/log/journal';
+
+/** Directories that hold the data of many, and trees that belong to the host's system as a whole. */
+const SYSTEM_FOLDER = /^\/(?:etc|home|root|srv|opt|mnt|media|tmp|var|var\/(?:lib|log|cache|tmp))?$/;
+const SYSTEM_TREE = /^\/(?:proc|sys|dev|run|var\/run|boot|usr|bin|sbin|lib|lib64)(?:\/|$)/;
+
+/** The mount points at which a NixOS guest keeps its state. */
+const STATE = /^\/(?:(?:nix\/)?persist(?:ent)?|state|etc(?:\/.*)?|var(?:\/lib(?:\/private)?(?:\/[^/]+)?)?)?$/;
+
+/** Whether an absolute path must never become a volume. */
+export function isSystemPath(path: string): boolean {
+  return SYSTEM_FOLDER.test(path) || SYSTEM_TREE.test(path) || STORE.test(path);
+}
+
+function wordsOf(text: string): string {
+  return `-${(text.toLowerCase().match(/[a-z0-9]+/g) ?? []).join('-')}-`;
+}
+
+function roleOf(place: DataPlace, vm: string): DataPlace['role'] {
+  const { type, path, mountPoint = '' } = place;
+  if (type === 'share') {
+    if (STORE.test(path)) return 'store';
+    if (SECRETS.test(path) || SECRETS.test(mountPoint)) return 'secrets';
+    if (isBelow(path, JOURNAL) || isBelow(mountPoint, JOURNAL)) return 'journal';
+  }
+  if (isInVmDirectory(place)) return undefined;
+  if (isSystemPath(path)) return 'system';
+  return type === 'image' || wordsOf(path).includes(wordsOf(vm)) || STATE.test(mountPoint) ? 'own' : 'host';
+}
+
+/** A place of the guest with the name `vm`, with its role. */
+export function withRole(place: DataPlace, vm: string): DataPlace {
+  const role = isOnDisk(place) && place.readOnly !== true ? roleOf(place, vm) : undefined;
+  return role === undefined ? place : { ...place, role };
+}
+
+/** Whether a place has files that only a host can give the guest, such as its keys. */
+export function isInput(place: DataPlace): boolean {
+  return (
+    (place.readOnly === true || place.role === 'secrets') && !isInVmDirectory(place) && place.path !== '/nix/store'
+  );
+}
