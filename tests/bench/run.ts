@@ -26,6 +26,7 @@ import type { Figure } from './figure.ts';
 import { benchFlake } from './flake.ts';
 import { benchFleet } from './fleet/recovery.ts';
 import { benchFleetRollout } from './fleet/rollout.ts';
+import { benchFolders } from './folders.ts';
 import { benchForecasts } from './forecasts.ts';
 import { benchGuestLimits } from './guest-limits.ts';
 import { benchGuests } from './guests.ts';
@@ -106,6 +107,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   placing: benchPlacing,
   pools: benchPoolMoves,
   replicas: benchReplicas,
+  folders: benchFolders,
   simulator: benchSimulator,
   snapshots: benchSnapshots,
   standby: benchStandby,

@@ -86,10 +86,15 @@ export const SECTIONS = {
       'A full disk of an idle QEMU moves between two directories on one file system, without the cluster. Each figure ends with a durable target.',
   },
   replicas: { title: 'Replicas', about: 'A snapshot is fetched in full, and then with changes. XFS in a loop file.' },
+  folders: {
+    title: 'Folders',
+    about:
+      'Between two rounds, 200 small files change, or 200 blocks of the large one. A round of n3x takes a snapshot of a running QEMU with the folder and two images, has it read, and ends it. rsync runs over ssh and syncs, and restic reads the live folder: neither gets one moment. All is on one loop file, without the cluster.',
+  },
   aging: {
     title: 'Replicas of aged disks',
     about:
-      'One block of a running guest changes, which also has the small volume of UEFI. Each figure covers a whole round on both hosts, without the cluster and without encryption. An aged disk has had a snapshot, and 40 scattered writes for each MiB. "By reflinks" is what other hypervisors get. QEMU alone copies into a local file, and has no snapshots to keep. The cluster refuses replicas on ext4, where the target would copy the whole disk in each round.',
+      'One block of a running guest changes, which also has the small volume of UEFI. Each figure covers a whole round on both hosts, without the cluster and without encryption. An aged disk has had a snapshot, and 40 scattered writes for each MiB. "By reflinks" is what other hypervisors get. QEMU alone copies into a local file, and has no snapshots to keep.',
     hidden: /^\w+, 256 MiB|: (?:read|sent)$/,
   },
   zfs: {

@@ -226,6 +226,11 @@ export async function tryPersist(t: Test, stage: Stage): Promise<void> {
   const scene = new Scene(stage);
   for (const [name, step] of Object.entries(STEPS)) {
     await t.test(name, { timeout: 4 * stage.limitMs }, (t) => step(t, scene));
-    if (!t.passing()) return;
+    if (t.passing()) continue;
+    for (const host of stage.lab.hosts) {
+      const { stdout } = await host.run(['journalctl', '--unit=n3xd', '--output=cat', '--lines=40', '--grep="(warn|error)"|Action']);
+      t.comment(`${host.name}:\n${stdout}`);
+    }
+    return;
   }
 }

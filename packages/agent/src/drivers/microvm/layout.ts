@@ -144,6 +144,11 @@ export class Layout {
     return this.#options.owner;
   }
 
+  /** The directory that has those of all VMs. */
+  get stateDir(): string {
+    return this.#options.stateDir;
+  }
+
   /** State directory of a VM. */
   directory(name: string): string {
     assert(VM_NAME.test(name), `a microVM's name, not ${JSON.stringify(name)}`);

@@ -92,7 +92,7 @@ export async function siteProblem(layout: Layout, pools: readonly Pool[], path: 
   const unmounted = await findMissingMount(path);
   if (unmounted !== undefined) return `is on ${unmounted}, which is not mounted: mount it`;
   const real = await realPathOf(path);
-  for (const own of [layout.directory(''), ...pools.map((pool) => pool.path)])
+  for (const own of [layout.stateDir, ...pools.map((pool) => pool.path)])
     if (isBelow(await realPathOf(own), real))
       return `contains ${own}, where n3x keeps the data of other guests: ${smaller}`;
   const inner = [...(await mountPointsIn(path)), ...(await configuredMounts())].find(
@@ -100,7 +100,7 @@ export async function siteProblem(layout: Layout, pools: readonly Pool[], path: 
   );
   if (inner !== undefined)
     return `contains the mount point ${inner}, whose files no copy would have: mount that elsewhere, and give the guest a second share for it`;
-  if ((await isInMemory(await nearestExisting(path))) && !(await isInMemory(layout.directory(''))))
+  if ((await isInMemory(await nearestExisting(path))) && !(await isInMemory(layout.stateDir)))
     return 'is in memory, so a reboot would delete its data: put it on a disk';
   return undefined;
 }
