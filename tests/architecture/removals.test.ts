@@ -15,6 +15,7 @@ const IN_DAEMON: Removals = {
     'drivers/network/arping.ts': 1,
     'drivers/storage/copy/copy-store.ts': 1,
     'drivers/storage/declared/attach.ts': 1,
+    'drivers/storage/declared/transfer.ts': 2,
     'drivers/storage/images/image-store.ts': 1,
     'drivers/storage/images/image-work.ts': 2,
     'drivers/storage/images/intake/convert.ts': 1,
@@ -45,6 +46,21 @@ const IN_DAEMON: Removals = {
   'a user has named it': { 'drivers/vm/kept-data.ts': 1 },
 };
 
+/** These use `removeTree` of `drivers/storage/folders/tools.ts`, which refuses a tree with a mount point. Paths are as above. */
+const TREES: Removals = {
+  'the stage of a restore, after its files have left it': { 'backups/folder-parts.ts': 1 },
+  "a shared folder's tree in the pool, after its files were set aside": { 'drivers/storage/declared/attach.ts': 1 },
+  "n3xd's copies of a folder in a snapshot": { 'drivers/storage/snapshots/spare-trees.ts': 2 },
+  'an unfinished copy, the source of a whole and durable one, or the stash of a removed volume after its original was set aside':
+    { 'drivers/storage/volumes/site-moves.ts': 7 },
+  'an unfinished copy, or links to the files of a snapshot after the volume has got its own': {
+    'drivers/storage/volumes/volume-data.ts': 3,
+  },
+  'the data in the pool of a volume or snapshot that is deleted, after an original was set aside': {
+    'drivers/storage/volumes/volume-store.ts': 1,
+  },
+};
+
 /** These run outside of n3xd, and cannot use its `rm`. */
 const ELSEWHERE: Removals = {
   'a private directory with a random name that the same command has made': {
@@ -66,12 +82,24 @@ const ELSEWHERE: Removals = {
   'dead links, and its own earlier copy of a removed member of etcd': {
     'packages/cli/src/commands/k3s/k3s-node.sh': 2,
   },
+  'the program behind `removeTree`': { 'packages/agent/src/drivers/storage/folders/tools.ts': 1 },
+  "files in n3xd's copy of a folder that the folder no longer has": {
+    'packages/agent/src/drivers/storage/folders/folder-tree.ts': 1,
+  },
+  'its own unfinished copy of the image of a share': { 'packages/agent/src/drivers/storage/folders/confine.sh': 1 },
+  "only empty directories, at the path of a guest's volume": {
+    'packages/agent/src/drivers/storage/declared/attach.ts': 1,
+  },
+  'the files of others in a mount point or subvolume, after a whole and durable copy of them was set aside': {
+    'packages/agent/src/drivers/storage/volumes/site-moves.ts': 1,
+  },
   'its own stages, in a build or an initrd': { 'nix/package.nix': 1, 'nix/provision/unpack-store.sh': 2 },
 };
 
 const CALL = /\brm(?:dir)?(?:Sync)?\([^;]*?\brecursive: /g;
 const COMMAND =
   /\b(?:rm|destroy)(?:['",\s]+-[\w-]+)*?['",\s]+(?:-[a-z]*[rR][a-z]*|--recursive)\b|[ '"]-delete\b|\bmkdtempDisposable/g;
+const TREE_CALL = /(?<!function )\bremoveTree\(/g;
 const OWN_RM = /import \{[^}]*\brm\b[^}]*\} from '[./]+(?:base\/)?disk\.ts'/;
 
 function listed(removals: Removals): Record<string, number> {
@@ -80,6 +108,7 @@ function listed(removals: Removals): Record<string, number> {
 
 t.test('every recursive removal is listed', async (t) => {
   const inDaemon: Record<string, number> = {};
+  const trees: Record<string, number> = {};
   const elsewhere: Record<string, number> = {};
   for (const path of allFiles()) {
     const isCode = /^(?:packages|nix)\/.*\.(?:ts|mjs|sh|nix|service)$/.test(path);
@@ -89,9 +118,12 @@ t.test('every recursive removal is listed', async (t) => {
     const safe = OWN_RM.test(text) ? calls.filter((call) => call.startsWith('rm(')).length : 0;
     const raw = calls.length - safe + (text.match(COMMAND) ?? []).length;
     if (safe > 0) inDaemon[path.replace('packages/agent/src/', '')] = safe;
+    const treeCalls = text.match(TREE_CALL)?.length;
+    if (treeCalls !== undefined) trees[path.replace('packages/agent/src/', '')] = treeCalls;
     if (raw > 0) elsewhere[path] = raw;
   }
   t.same(inDaemon, listed(IN_DAEMON), 'where others may have files, use clearDirectory of base/set-aside.ts');
+  t.same(trees, listed(TREES), 'where others may have files, set them aside');
   t.same(elsewhere, listed(ELSEWHERE), 'use rm of base/disk.ts');
 });
 
