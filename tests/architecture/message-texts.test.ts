@@ -14,6 +14,7 @@ const FOREIGN: Readonly<Record<string, readonly string[]>> = {
   modprobe: ['missing-module.ts'],
   libguestfs: ['guestfish.ts'],
   restic: ['restic-words.ts'],
+  'rsync, find, tar and cp on a folder': ['folders/tools.ts'],
   'LVM, ZFS, mkfs and cp': [
     'thin-metadata.ts',
     'thin-store.ts',

@@ -125,3 +125,13 @@ export async function assertNoMounts(path: string): Promise<void> {
   if (bound !== undefined)
     throw new DriverFailure('Collision', `files in ${path} are still mounted at ${bound}: unmount that first`, false);
 }
+
+/** Types of file systems that several hosts can mount at once. */
+const REMOTE = /^(?:nfs4?|cifs|smb3|ceph|gfs2|ocfs2|lustre|fuse\.(?:glusterfs|sshfs|ceph-fuse|juicefs|rclone))$/;
+
+/** Whether an absolute path is on a network file system. */
+export function isOnRemoteMount(path: string, mounts: readonly Pick<Mount, 'point' | 'type'>[]): boolean {
+  const enclosing = mounts.filter(({ point }) => isBelow(path, point));
+  // Of two mounts at one point, the later one counts, as with an automount.
+  return REMOTE.test(enclosing.sort((a, b) => a.point.length - b.point.length).at(-1)?.type ?? '');
+}

@@ -3,22 +3,12 @@
  * share has files. It looks for files in the background, because a dead file server must not hold up the check of all VMs.
  */
 
-import { type DataPlace, isBelow, isInVmDirectory, isOnDisk } from '@n3x/core/model/volume/data-place';
+import { type DataPlace, isInVmDirectory, isOnDisk } from '@n3x/core/model/volume/data-place';
 import { withRole } from '@n3x/core/model/volume/place-role';
 import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
-import { listMounts, type Mount } from '../../base/mounts.ts';
+import { isOnRemoteMount, listMounts, type Mount } from '../../base/mounts.ts';
 import type { Layout } from '../microvm/layout.ts';
 import { hostPath, isVacant } from '../microvm/place-state.ts';
-
-/** Types of file systems that several hosts can mount at once. */
-const REMOTE = /^(?:nfs4?|cifs|smb3|ceph|gfs2|ocfs2|lustre|fuse\.(?:glusterfs|sshfs|ceph-fuse|juicefs|rclone))$/;
-
-/** Whether an absolute path is on a network file system. */
-export function isOnRemoteMount(path: string, mounts: readonly Pick<Mount, 'point' | 'type'>[]): boolean {
-  const enclosing = mounts.filter(({ point }) => isBelow(path, point));
-  // Of two mounts at one point, the later one counts, as with an automount.
-  return REMOTE.test(enclosing.sort((a, b) => a.point.length - b.point.length).at(-1)?.type ?? '');
-}
 
 interface WatchedShare {
   /** Absent until the first look has ended. */

@@ -15,9 +15,9 @@ import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts
 import { CLOSED_MODE } from '../../../base/close-file.ts';
 import { chmod, link, lstat, mkdir, rename, rm, rmdir } from '../../../base/disk.ts';
 import { exists, readJsonFile, unlessMissing } from '../../../base/files.ts';
+import { requireRoomIn } from '../pools/directory-room.ts';
 import { type ByteRange, IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { ImageReader, PooledImage } from '../pools/snapshot-images.ts';
-import { requireRoomIn } from '../volumes/site-moves.ts';
 import { ImageFile } from './image-file.ts';
 import { cutAtMultiples, intersect, span, union, without } from './ranges.ts';
 

@@ -25,6 +25,7 @@ import { changePlacesRecord, readPlacesRecord } from '../../microvm/places-file.
 import { unmountShare } from '../folders/share-image.ts';
 import { removeTree, runTool } from '../folders/tools.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
+import { requireRoomIn } from '../pools/directory-room.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { isBoundary, newSite, pooledPath, readSite, resolveSite, writeSite } from '../volumes/site.ts';
 import {
@@ -32,7 +33,6 @@ import {
   park,
   place as placeAtSite,
   refuseMountsIn,
-  requireRoomIn,
   setForeignAside,
   toPool,
 } from '../volumes/site-moves.ts';

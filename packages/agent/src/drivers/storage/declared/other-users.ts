@@ -7,13 +7,19 @@ import { isSystemPath } from '@n3x/core/model/volume/place-role';
 import { readFile } from '../../../base/disk.ts';
 import { unlessGone } from '../../../base/files.ts';
 import { isInMemory } from '../../../base/in-memory.ts';
-import { bindMountOf, configuredMounts, listMounts, mountPointsIn, throughWidestMount } from '../../../base/mounts.ts';
+import {
+  bindMountOf,
+  configuredMounts,
+  isOnRemoteMount,
+  listMounts,
+  mountPointsIn,
+  throughWidestMount,
+} from '../../../base/mounts.ts';
 import { nearestExisting } from '../../host/space.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import { findMissingMount } from '../../microvm/place-state.ts';
 import { readPlacesRecord } from '../../microvm/places-file.ts';
 import { readShareSources } from '../../microvm/virtiofs.ts';
-import { isOnRemoteMount } from '../../vm/plain-places.ts';
 import { runTool } from '../folders/tools.ts';
 import type { Pool } from '../pools/pool.ts';
 import { isBoundary } from '../volumes/site.ts';
@@ -70,7 +76,7 @@ async function findWriter(folder: string): Promise<string | undefined> {
   const pattern = `${folder.replace(/[*?[\\]/g, '\\$&')}/*`;
   // The mode of such a link is the mode in which the file is open. Processes end meanwhile, so errors do not count.
   const script = 'find /proc/[0-9]*/fd -maxdepth 1 -lname "$0" -perm -u=w -printf "%h\\n" 2>/dev/null | uniq';
-  for (const directory of (await runTool(['sh', '-c', script, pattern])).split('\n').filter(Boolean)) {
+  for (const directory of (await runTool(['/bin/sh', '-c', script, pattern])).split('\n').filter(Boolean)) {
     const program = (await unlessGone(readFile(join(dirname(directory), 'comm'), 'utf8')))?.trim();
     if (program !== undefined && !GUEST_PROGRAMS.test(program)) return program;
   }

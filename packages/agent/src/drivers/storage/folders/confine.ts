@@ -14,15 +14,10 @@ import { exec, IN_UNIT, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists } from '../../../base/files.ts';
 import { inlineScript } from '../../../base/inline-script.ts';
+import type { FolderSource } from '../pools/readable-folder.ts';
 import { TOOL_MS } from './tools.ts';
 
 const SCRIPT = inlineScript(new URL('./confine.sh', import.meta.url));
-
-/** A directory, or with `zfs` a path in that snapshot of a dataset. The path has no links. */
-export interface FolderSource {
-  readonly path: string;
-  readonly zfs?: string | undefined;
-}
 
 let mayMount: Promise<boolean> | undefined;
 

@@ -7,7 +7,7 @@ import { realpath, stat } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
 import type { Mount } from '../../../base/mounts.ts';
 import { mountOf, throughWidestMount } from '../../../base/mounts.ts';
-import type { FolderSource } from './confine.ts';
+import type { FolderSource } from '../pools/readable-folder.ts';
 import { Helper, runHelper } from './confine.ts';
 
 /** The inode of the root of each subvolume of btrfs. */
@@ -88,6 +88,6 @@ export function sourceOf({ type, name, inside }: FileSystemSnapshot): FolderSour
 export async function deleteSnapshot({ type, name }: FileSystemSnapshot): Promise<void> {
   const what = `delete the snapshot ${name}`;
   const destroy = '! zfs list -t snapshot "$0" >/dev/null 2>&1 || zfs destroy -d "$0"';
-  if (type === 'zfs') await runHelper(what, ['run', 'sh', '-c', destroy, name]);
+  if (type === 'zfs') await runHelper(what, ['run', '/bin/sh', '-c', destroy, name]);
   else if (await exists(name)) await runHelper(what, ['run', 'btrfs', 'subvolume', 'delete', name]);
 }

@@ -215,5 +215,5 @@ function below(directory: string, path: string): Buffer {
 export async function sharesFiles(folder: string): Promise<boolean> {
   // It prints the first inode whose number of names here is not its number of links.
   const script = `find . ! -type d -links +1 -printf '%i %n\\n' | sort -S 64M -T .. | uniq -c | sed -En '/^ *([0-9]+) [0-9]+ \\1$/!{p;q}'`;
-  return (await runTool(['sh', '-c', script], { within: folder })) !== '';
+  return (await runTool(['/bin/sh', '-c', script], { within: folder })) !== '';
 }

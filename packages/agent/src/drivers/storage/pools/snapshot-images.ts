@@ -5,8 +5,8 @@
 
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { PartRef } from '@n3x/core/ports/snapshots';
-import type { ReadableFolder } from '../folders/folder-stream.ts';
 import type { ByteRange, PoolDriver } from './pool-driver.ts';
+import type { ReadableFolder } from './readable-folder.ts';
 
 /** An image that is open for reading. */
 export interface ImageReader extends AsyncDisposable {

@@ -14,11 +14,10 @@ import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { realpath, rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, readJsonFile } from '../../../base/files.ts';
-import type { FolderSource } from '../folders/confine.ts';
 import { deleteSnapshot, fileSystemSnapshotSchema, sourceOf } from '../folders/file-system-snapshot.ts';
 import { indexTo } from '../folders/folder-index.ts';
-import type { ReadableFolder } from '../folders/folder-stream.ts';
 import { FILES, INDEX, TREE } from '../folders/folder-tree.ts';
+import type { FolderSource, ReadableFolder } from '../pools/readable-folder.ts';
 import { siteFingerprint } from '../volumes/site.ts';
 
 export const FOLDER_FILE = 'folder.json';

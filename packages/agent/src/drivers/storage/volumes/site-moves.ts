@@ -6,7 +6,7 @@
 import { basename, dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import { syncDirectory } from '../../../base/atomic-file.ts';
-import { lstat, mkdir, openTree, rename, rmdir, statfs } from '../../../base/disk.ts';
+import { lstat, mkdir, openTree, rename, rmdir } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, unlessCode, unlessMissing } from '../../../base/files.ts';
 import { replaceLink } from '../../../base/guarded-files.ts';
@@ -14,12 +14,10 @@ import { mountOf, mountPointsIn, throughWidestMount } from '../../../base/mounts
 import { setAsideInPlace, unusedPath } from '../../../base/set-aside.ts';
 import { findMissingMount } from '../../microvm/place-state.ts';
 import { contentBytes, copyAttributes, copyWhole, removeTree, runTool, syncFileSystem } from '../folders/tools.ts';
+import { requireRoomIn } from '../pools/directory-room.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { Site } from './site.ts';
 import { identityOf, isBoundary, isPooled, locate, newSite, pooledPath, readSite, STASHED, writeSite } from './site.ts';
-
-/** Free bytes that a copy leaves on a file system outside of the pools. */
-const SPARED_BYTES = 64 * 1_048_576;
 
 /** A volume that has, or gets, a site. */
 export interface Sited {
@@ -39,14 +37,6 @@ async function tryRename(from: string, to: string): Promise<boolean> {
   );
   for (const path of renamed ? [to, from] : []) await syncDirectory(dirname(path));
   return renamed ?? false;
-}
-
-/** Rejects with `DiskFull` unless the file system of a directory can take `bytes`. */
-export async function requireRoomIn(directory: string, bytes: number, what: string): Promise<void> {
-  const { bavail, bsize } = await statfs(directory);
-  if (bavail * bsize >= bytes + SPARED_BYTES) return;
-  const sizes = `${Math.ceil((bytes + SPARED_BYTES) / 1_048_576)} MiB, and ${directory} has ${Math.floor((bavail * bsize) / 1_048_576)} MiB free`;
-  throw new DriverFailure('DiskFull', `${what} needs ${sizes}: make room there`, true);
 }
 
 /** Copies a path durably. `to` appears only when it is whole. */

@@ -16,12 +16,13 @@ import { FILES, INDEX, sharesFiles, TREE } from '../folders/folder-tree.ts';
 import { mountPointOf, unpackShare } from '../folders/share-image.ts';
 import { contentBytes, removeTree } from '../folders/tools.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
+import { requireRoomIn } from '../pools/directory-room.ts';
 import type { PoolDriver } from '../pools/pool-driver.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { Site } from './site.ts';
 import { locate, OWN, pooledPath, readSite, readUsage, siteFingerprint, writeUsage } from './site.ts';
 import type { Sited } from './site-moves.ts';
-import { copyDurably, requireRoomIn } from './site-moves.ts';
+import { copyDurably } from './site-moves.ts';
 import type { Stamp } from './stamp.ts';
 import { readStamp, writeStamp } from './stamp.ts';
 

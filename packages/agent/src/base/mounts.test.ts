@@ -1,5 +1,5 @@
 import t from 'tap';
-import { isOnRemoteMount } from './plain-places.ts';
+import { isOnRemoteMount } from './mounts.ts';
 
 t.test('the innermost and latest mount says whether a path is on a network file system', async (t) => {
   const mounts = [
