@@ -12,6 +12,7 @@ export interface AdoptFlags {
   readonly pool?: string;
   readonly shared?: boolean;
   readonly exclusive?: boolean;
+  readonly size?: string;
   readonly wait?: boolean;
 }
 
@@ -39,6 +40,7 @@ export async function adopt(
   context.refuseStale();
   const { pool, shared, exclusive } = flags;
   if (shared && exclusive) throw new UsageError('--shared and --exclusive contradict each other: give one of them');
+  if (flags.size !== undefined) context.warn(['--size has no effect, because a folder has no size limit']);
   const body = {
     ...(paths.length > 0 && { paths }),
     ...(pool !== undefined && { pool }),

@@ -44,6 +44,8 @@ export function addVolumes(program: Command, terminal: Terminal): void {
     .option('--pool <pool>', 'the pool of the volumes and their snapshots (default: one near the data, or default)')
     .option('--shared', 'the host or another guest uses the folder too: only back it up, and keep the VM on its host')
     .option('--exclusive', 'only this guest uses the folder, so it moves with the VM')
+    // Scripts of 0.5.0 give the size of a share's image.
+    .addOption(new Option('--size <size>').hideHelp())
     .argument('<vm>', 'name of the VM')
     .argument('[path...]', "images and shares, by their paths or mount points (default: the guest's own)");
   addAttach(add);

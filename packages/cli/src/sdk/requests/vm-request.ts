@@ -3,7 +3,6 @@
 import type { VmCreateRequest, VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { VmVolume } from '@n3x/core/model/volume/volume';
-import { holdsFiles } from '@n3x/core/model/volume/volume';
 import { ConnectionError } from '../errors/connection-error.ts';
 import { UsageError } from '../errors/usage-error.ts';
 import { withBoot } from './boot.ts';
@@ -67,7 +66,8 @@ function volumeInput(parsed: ParsedVolume, originals: KnownVolumes): VolumeInput
   const size = sizeMib ?? original?.sizeMib;
   if (size === undefined) throw new UsageError(`--volume: ${parsed.name} needs a size`);
   if (original === undefined) return { ...parsed, sizeMib: size };
-  if (holdsFiles(original.fsType))
+  // `holdsFiles` would load the schemas, which slows the start of `vm create`.
+  if (original.fsType === 'share' || original.fsType === 'folder')
     throw new UsageError(
       `--volume: ${original.uid} holds a share, and is not a disk: attach it to a VM with \`n3xctl volume attach\``,
     );
