@@ -16,6 +16,7 @@ const ROOT_USER = ['--eval', "if (process.getuid() !== 0) { console.error('it ne
 
 /** Tests that not every machine can run, and the script that fails with the reason. */
 const NEEDS: Readonly<Record<string, readonly string[]>> = {
+  'packages/agent/src/backups/folder-archive.test.ts': ROOT_USER,
   'packages/agent/src/drivers/vm/console/screen.test.ts': ROOT_USER,
   'packages/agent/src/drivers/vm/planted-files.test.ts': ROOT_USER,
   'tests/packaging/nixos-module.test.ts': ['tests/packaging/nixpkgs-lib.ts'],

@@ -363,7 +363,7 @@ export class TestHost implements ApiBackend {
   readonly files = new FileReaders({
     name: 'n1',
     dataDir: '',
-    images: { part: async () => undefined },
+    images: { part: async () => undefined, partOrView: async () => undefined },
     journal: { log: () => undefined },
     hasKvm: () => false,
   });

@@ -129,7 +129,8 @@ function withoutParts(snapshots: readonly Listed[], isComplete: boolean): Listed
     tags: [STEP_TAG, ...(one.tags ?? []).filter((tag) => tag !== COMPLETE_TAG)],
   });
   return snapshots.flatMap((one) => {
-    const [part, parts] = [linkOf(one, 'part'), linkOf(one, 'parts')];
+    const part = linkOf(one, 'part');
+    const parts = linkOf(one, 'parts');
     if (part !== undefined) return keys.has(part.key) || !isComplete ? [] : asStep(one);
     const isLacking =
       parts !== undefined && new Set(positions.get(parts.key)?.map(({ number }) => number)).size < parts.number;

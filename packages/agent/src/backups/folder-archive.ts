@@ -5,6 +5,7 @@ import { PassThrough } from 'node:stream';
 import { confine } from '../drivers/storage/folders/confine.ts';
 import { runTool } from '../drivers/storage/folders/tools.ts';
 import type { PooledImage } from '../drivers/storage/pools/snapshot-images.ts';
+import { outputOf } from './program-output.ts';
 
 const KEEPING_ALL = ['--numeric-owner', '--xattrs', '--xattrs-include=*'] as const;
 
@@ -14,8 +15,6 @@ export async function* archiveOf(
   pieceBytes: number,
 ): AsyncGenerator<Buffer> {
   await using confined = await confine({ source: await folder.source() });
-  const output = new PassThrough();
-  const ended = new AbortController();
   const argv = [
     'tar',
     '--create',
@@ -26,31 +25,21 @@ export async function* archiveOf(
     ...KEEPING_ALL,
     '.',
   ] as const;
-  const packing = runTool(argv, {
-    output,
-    within: confined.source,
-    signal: ended.signal,
-    isLive: folder.isChanging === true,
-  });
-  const settled = Promise.allSettled([packing]).then(() => output.end());
-  try {
-    let chunks: Buffer[] = [];
-    let bytes = 0;
-    for await (const chunk of output as AsyncIterable<Buffer>) {
-      if (bytes + chunk.length > pieceBytes) {
-        yield Buffer.concat(chunks);
-        [chunks, bytes] = [[], 0];
-      }
-      chunks.push(chunk);
-      bytes += chunk.length;
+  const isLive = folder.isChanging === true;
+  const packed = outputOf((output, signal) => runTool(argv, { output, within: confined.source, signal, isLive }));
+  let chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of packed) {
+    if (bytes + chunk.length > pieceBytes) {
+      yield Buffer.concat(chunks);
+      chunks = [];
+      bytes = 0;
     }
-    await packing;
-    await folder.confirm();
-    yield Buffer.concat(chunks);
-  } finally {
-    ended.abort();
-    await settled;
+    chunks.push(chunk);
+    bytes += chunk.length;
   }
+  await folder.confirm();
+  yield Buffer.concat(chunks);
 }
 
 /** Unpacks an archive into the empty folder of a new volume. Nothing in it can write elsewhere. */

@@ -234,7 +234,9 @@ export async function verify(
   work.count(from?.bytes ?? 0);
   let saved: Manifest['volumes'] = [];
   const sink: Sink = {
-    begin: (manifest) => void (saved = manifest.volumes),
+    begin: (manifest) => {
+      saved = manifest.volumes;
+    },
     piece: (position, offset, { length }) => work.count(length, { position, offset: offset + length }),
   };
   await withEstimate(work, restic, backup, () => readBackup(restic, backup, sink, from));

@@ -1,6 +1,6 @@
 /**
  * Presents the volumes of a backup or a snapshot as disks that can be read at any offset. A backup stores each volume
- * in pieces, which are fetched on demand.
+ * in pieces, which are fetched on demand. A volume that is a folder has files instead (folder.ts).
  */
 
 import { Writable } from 'node:stream';
@@ -21,6 +21,10 @@ import type { Restic } from '../backups/restic.ts';
 import { open } from '../base/disk.ts';
 import { Slots } from '../base/slots.ts';
 import type { SnapshotImages } from '../drivers/storage/pools/snapshot-images.ts';
+import { FolderPart } from '../drivers/storage/snapshots/folder-part.ts';
+import { BackupFolder } from './backup-folder.ts';
+import type { Folder } from './folder.ts';
+import { snapshotFolder } from './snapshot-folder.ts';
 
 const MIB = 1_048_576;
 /** Maximum size in bytes of one backup's pieces in memory. */
@@ -39,7 +43,8 @@ export interface Disk {
 /** The content of a backup or a snapshot. */
 export interface SavedDisks {
   readonly disks: readonly Disk[];
-  /** Where the VM mounts shared folders, and volumes that are not among the disks. */
+  readonly folders: readonly Folder[];
+  /** Where the VM mounts shared folders, and volumes that are not among these. */
   readonly unsaved: readonly string[];
   /** The names of the volumes that were excluded from a backup. */
   readonly excluded?: readonly string[];
@@ -67,10 +72,10 @@ function mountPointOf(spec: VmSpec | undefined, volume: string, others: Declared
   return spec && volumeSpecs(spec).find(({ name }) => name === volume)?.mountPoint;
 }
 
-function savedOf(disks: readonly Disk[], spec: VmSpec | undefined): SavedDisks {
-  if (spec === undefined) return { disks, unsaved: [] };
-  const absent = volumeSpecs(spec).filter(({ name }) => !disks.some((disk) => disk.name === name));
-  return { disks, unsaved: [...absent, ...sharesOf(spec)].flatMap(({ mountPoint }) => mountPoint ?? []) };
+function savedOf(disks: readonly Disk[], folders: readonly Folder[], spec: VmSpec | undefined): SavedDisks {
+  if (spec === undefined) return { disks, folders, unsaved: [] };
+  const absent = volumeSpecs(spec).filter(({ name }) => ![...disks, ...folders].some((one) => one.name === name));
+  return { disks, folders, unsaved: [...absent, ...sharesOf(spec)].flatMap(({ mountPoint }) => mountPoint ?? []) };
 }
 
 function damagedError(id: string, how: string): N3xError {
@@ -156,17 +161,24 @@ async function listedPieces(restic: Restic, id: string): Promise<PieceLookup> {
     });
 }
 
-/** The disks of a backup. They fetch only the pieces that are read. */
+/** The disks and folders of a backup. They fetch only what is read. */
 export async function backupDisks(restic: Restic, id: string): Promise<SavedDisks> {
   const text = await restic.file(id, MANIFEST_FILE);
   const { spec, volumes, declared, excluded = [] } = parseManifest(text, `backup ${shortId(id)}`);
   const piecesIn = await (formatOf(text) === 1 ? hashedPieces(restic, id, text) : listedPieces(restic, id));
   const cache = new PieceCache(restic, id);
-  const disks = volumes.map(
-    ({ name, sizeMib }, position): Disk => ({
+  const disks: Disk[] = [];
+  const folders: Folder[] = [];
+  for (const [position, { name, sizeMib, fsType }] of volumes.entries()) {
+    const mountPoint = mountPointOf(spec, name, declared);
+    if (fsType === 'folder') {
+      folders.push({ name, mountPoint, files: new BackupFolder(restic, id, position) });
+      continue;
+    }
+    disks.push({
       name,
       bytes: sizeMib * MIB,
-      mountPoint: mountPointOf(spec, name, declared),
+      mountPoint,
       read: async (offset, length) => {
         const data = Buffer.alloc(length);
         for (const piece of piecesIn(position, offset, offset + length)) {
@@ -176,11 +188,11 @@ export async function backupDisks(restic: Restic, id: string): Promise<SavedDisk
         }
         return data;
       },
-    }),
-  );
-  const { unsaved } = savedOf(disks, spec);
+    });
+  }
+  const { unsaved } = savedOf(disks, folders, spec);
   const excludedMountPoints = excluded.flatMap(({ name }) => mountPointOf(undefined, name, declared) ?? []);
-  return { disks, unsaved: [...unsaved, ...excludedMountPoints], excluded: excluded.map(({ name }) => name) };
+  return { disks, folders, unsaved: [...unsaved, ...excludedMountPoints], excluded: excluded.map(({ name }) => name) };
 }
 
 /**
@@ -198,24 +210,36 @@ async function readImage(path: string, offset: number, length: number): Promise<
   return data;
 }
 
-/** The disks of a snapshot on this host. `spec` is the current spec of its VM. */
+/** The disks and folders of a snapshot on this host. `spec` is the current spec of its VM. */
 export async function snapshotDisks(
-  images: Pick<SnapshotImages, 'part'>,
+  images: Pick<SnapshotImages, 'part' | 'partOrView'>,
   { id, parts }: Snapshot,
   spec: VmSpec | undefined,
-  declared?: DeclaredVolumes,
+  declared: DeclaredVolumes | undefined,
+  signal: AbortSignal,
 ): Promise<SavedDisks> {
   const disks: Disk[] = [];
-  for (const { uid, name, sizeMib } of parts) {
-    const part = await images.part({ snapshot: id, uid });
+  const folders: Folder[] = [];
+  const leftOut: string[] = [];
+  for (const { uid, name, sizeMib, fsType } of parts) {
+    const ref = { snapshot: id, uid };
+    const part = await (fsType === 'folder' ? images.partOrView(ref) : images.part(ref));
     if (part === undefined) throw new N3xError('N3X_DRIVER', `the snapshot of volume ${name} is gone from its pool`);
+    const mountPoint = mountPointOf(spec, name, declared);
+    if (part.folder !== undefined) {
+      // A shared folder only looks empty.
+      if ((await FolderPart.in(part.directory))?.record.isLeftOut === true) leftOut.push(mountPoint ?? name);
+      else folders.push({ name, mountPoint, files: snapshotFolder(part.folder, signal) });
+      continue;
+    }
     const path = await part.driver.open(part.directory);
     disks.push({
       name,
       bytes: sizeMib * MIB,
-      mountPoint: mountPointOf(spec, name, declared),
+      mountPoint,
       read: (offset, length) => readImage(path, offset, length),
     });
   }
-  return savedOf(disks, spec);
+  const saved = savedOf(disks, folders, spec);
+  return { ...saved, unsaved: [...new Set([...saved.unsaved, ...leftOut])] };
 }

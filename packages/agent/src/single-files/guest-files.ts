@@ -5,6 +5,7 @@
 import { posix } from 'node:path';
 import type { FileList, GuestFile } from '@n3x/core/api/backup-content-routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { TIME_MAX } from './folder.ts';
 import { bytesOf, CommandFailed, fieldsOf, type Guestfish, printable, textOf, unlessFailed } from './guestfish.ts';
 import { isWithin, type Mounts } from './mounts.ts';
 
@@ -13,8 +14,6 @@ const NAMES_BYTES_MAX = 4 * 1_048_576;
 const PATH_BYTES_MAX = 4096;
 /** Number of file names per command. This many fit on one line, even if they are long. */
 const BATCH_SIZE = 25;
-/** The end of the year 9999, in seconds. */
-const TIME_MAX = 253_402_300_799;
 /** The file types, by the upper four bits of a mode. libguestfs gives no mode for a file that it cannot read. */
 const TYPES: Readonly<Record<number, GuestFile['type']>> = { 0: 'damaged', 4: 'directory', 8: 'file', 10: 'link' };
 
@@ -22,6 +21,11 @@ const TYPES: Readonly<Record<number, GuestFile['type']>> = { 0: 'damaged', 4: 'd
 export interface GuestPath {
   readonly path: string;
   readonly filesystem?: string | undefined;
+}
+
+/** The refusal to read a special file. `path` is a byte string. */
+export function noContentError(path: string): N3xError {
+  return new N3xError('N3X_REFUSED', `${printable(path)} is a device, a pipe or a socket, so it has no content`);
 }
 
 function fileOf(name: string, status: string): GuestFile {
@@ -85,8 +89,7 @@ export class GuestFiles {
       // Prefix the path with `/.`, because libguestfs takes every path that begins like `/dev/sd` for a device.
       if (file.type === 'file') yield* this.#fish.stream(['download', `/.${path}`, '-']);
       else if (file.type === 'directory') yield* this.#archive(path);
-      else
-        throw new N3xError('N3X_REFUSED', `${printable(path)} is a device, a pipe or a socket, so it has no content`);
+      else throw noContentError(path);
     } catch (error) {
       throw this.#userError(error, place);
     }

@@ -6,6 +6,7 @@
 import { posix } from 'node:path';
 import type { FileList } from '@n3x/core/api/backup-content-routes';
 import { N3xError } from '@n3x/core/base/errors';
+import type { SavedDisks } from './disks.ts';
 import { type Filesystem, fstabMounts, type Mount } from './filesystems.ts';
 import { bytesOf, type Guestfish, printable, textOf, unlessFailed, type Words } from './guestfish.ts';
 
@@ -20,6 +21,18 @@ const MOUNT_OPTIONS = new Map([
   ['vfat', 'ro,utf8'],
 ]);
 const FSTAB_BYTES_MAX = 65_536;
+
+/** Why a mount point has no files. */
+export const UNSAVED = 'the VM has a volume or a shared folder there that was not saved with it';
+
+/** Folders as file systems, for users. One without a known mount point appears under its name. */
+export function folderSummary(folders: SavedDisks['folders']): FileList['filesystems'] {
+  return folders.map(({ name, mountPoint = name }) => ({
+    name,
+    type: 'folder',
+    places: [posix.resolve('/', mountPoint)],
+  }));
+}
 
 /** A mount point whose files cannot be read, with the reason. */
 export interface Gap {
@@ -59,6 +72,8 @@ export class Mounts {
   readonly #filesystems: readonly Filesystem[];
   /** Mount points of shared folders and volumes that were not saved. */
   readonly #unsaved: readonly string[];
+  /** The folders beside the disks, which the appliance does not have. */
+  readonly #folders: FileList['filesystems'];
   /** Why the tree may differ from the guest's own. */
   readonly #warnings = new Set<string>();
   /** The guest's tree, with parents first. */
@@ -66,7 +81,8 @@ export class Mounts {
   #view: Filesystem | 'tree' | undefined;
   #nothingMounted = true;
 
-  constructor(fish: Guestfish, filesystems: readonly Filesystem[], unsaved: readonly string[]) {
+  constructor(fish: Guestfish, filesystems: readonly Filesystem[], { unsaved, folders }: SavedDisks) {
+    this.#folders = folderSummary(folders);
     this.#unsaved = unsaved.map((place) => posix.resolve('/', bytesOf(place)));
     this.#fish = fish;
     this.#filesystems = filesystems;
@@ -74,11 +90,12 @@ export class Mounts {
 
   /** The file systems, for users. */
   get summary(): FileList['filesystems'] {
-    return this.#filesystems.map((one) => ({
+    const onDisks = this.#filesystems.map((one) => ({
       name: textOf(one.name),
       type: printable(one.type),
       places: (this.#tree ?? []).filter(({ source }) => source === one).map(({ place }) => printable(place)),
     }));
+    return [...onDisks, ...this.#folders];
   }
 
   /** Whether the present view has a file system at its top. */
@@ -110,7 +127,7 @@ export class Mounts {
   async show(name: string | undefined, sourceName: string): Promise<void> {
     const view = name === undefined ? 'tree' : this.#filesystems.find((one) => textOf(one.name) === name);
     if (view === undefined) {
-      const names = this.#filesystems.map((one) => printable(one.name)).join(', ');
+      const names = this.summary.map((one) => printable(bytesOf(one.name))).join(', ');
       throw new N3xError('N3X_NOT_FOUND', `${sourceName} has no such file system: choose from ${names}`);
     }
     if (view !== this.#view) {
@@ -118,7 +135,7 @@ export class Mounts {
       await this.#fish.ask(['umount-all']);
       if (view === 'tree') this.#tree ??= await this.#findTree();
       await this.#mountAll(view === 'tree' ? (this.#tree ?? []) : [standaloneMount(view, '/')]);
-      if (view === 'tree') this.gaps.push(...this.#unsavedGaps());
+      if (view === 'tree') this.gaps.push(...this.#unsavedGaps(), ...this.#folderGaps());
       this.#view = view;
     }
     if (this.#nothingMounted)
@@ -126,10 +143,17 @@ export class Mounts {
   }
 
   #unsavedGaps(): Gap[] {
-    const why =
-      'the VM has a volume or a shared folder there that was not saved with it. --filesystem shows what lies beneath';
+    const why = `${UNSAVED}. --filesystem shows what lies beneath`;
     const places = this.#unsaved.filter((top) => !this.#tree?.some(({ place }) => isWithin(place, top)));
     return places.map((place) => ({ place, why }));
+  }
+
+  /** A folder with a disk mounted below it is no gap, because that would hide the disk. */
+  #folderGaps(): Gap[] {
+    const places = this.#folders.flatMap((one) => one.places.map(bytesOf));
+    return places
+      .filter((top) => !this.#tree?.some(({ place }) => isWithin(place, top)))
+      .map((place) => ({ place, why: 'it is a folder, so ask for a path that begins with it' }));
   }
 
   async #mountAll(mounts: readonly Mount[]): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * A reader is one backup or snapshot that is open in an appliance, the small VM of libguestfs that reads its disks. It
+ * A reader is one open backup or snapshot. For its disks it starts an appliance, the small VM of libguestfs. It
  * closes when it is idle, when a request makes no progress, or when its disks cannot be read.
  */
 import { setMaxListeners } from 'node:events';
@@ -11,6 +11,7 @@ import type { Disk, SavedDisks } from './disks.ts';
 import { findFilesystems } from './filesystems.ts';
 import { GuestFiles } from './guest-files.ts';
 import { Mounts } from './mounts.ts';
+import { SavedFiles } from './saved-files.ts';
 
 /** In ms: how long a reader stays open without a request, and with a request that makes no progress. */
 const IDLE_MS = 3 * 60_000;
@@ -22,13 +23,13 @@ export interface Source {
   readonly key: string;
   /** Its name in messages. */
   readonly what: string;
-  /** The disks work until the signal fires. */
+  /** The disks and folders work until the signal fires. */
   disks(signal: AbortSignal): Promise<SavedDisks>;
 }
 
 /**
- * Owns one appliance. It boots on the first request, and keeps booting if that client disconnects, so that a repeated
- * request can use it.
+ * Owns at most one appliance. It boots on the first request for a disk, and keeps booting if that client disconnects, so
+ * that a repeated request can use it.
  */
 export class Reader {
   /** Resolves once the reader has closed and cleaned up. Rejects if its files cannot be removed. */
@@ -38,7 +39,8 @@ export class Reader {
   readonly #lifetime = new AbortController();
   readonly #cleanup = new AsyncDisposableStack();
   readonly #queue = new Slots(1);
-  #opening: Promise<GuestFiles> | undefined;
+  #opening: Promise<SavedFiles> | undefined;
+  #booting: Promise<GuestFiles> | undefined;
   #timer: NodeJS.Timeout | undefined;
   #requests = 0;
 
@@ -49,7 +51,7 @@ export class Reader {
     setMaxListeners(0, this.signal);
     this.closed = new Promise((resolve) => this.signal.addEventListener('abort', resolve)).then(async () => {
       clearTimeout(this.#timer);
-      await Promise.allSettled([this.#opening]);
+      await Promise.allSettled([this.#opening, this.#booting]);
       await this.#cleanup.disposeAsync();
     });
   }
@@ -64,7 +66,7 @@ export class Reader {
   }
 
   /** Runs `work` after all earlier requests, unless the signal has fired by then. */
-  async use<T>(signal: AbortSignal, work: (files: GuestFiles) => Promise<T>): Promise<T> {
+  async use<T>(signal: AbortSignal, work: (files: SavedFiles) => Promise<T>): Promise<T> {
     if (this.#requests++ === 0) this.moved();
     try {
       return await this.#queue.run(async () => {
@@ -117,7 +119,7 @@ export class Reader {
     return { ...disk, read };
   }
 
-  async #open(): Promise<GuestFiles> {
+  async #open(): Promise<SavedFiles> {
     const { what } = this.#source;
     const saved = await this.#source.disks(this.signal);
     const disks = saved.disks
@@ -126,14 +128,16 @@ export class Reader {
     const excludedNote = saved.excluded?.length
       ? `${what} excludes the volumes ${saved.excluded.join(', ')}`
       : undefined;
-    if (disks.length === 0)
+    if (disks.length + saved.folders.length === 0)
       throw new N3xError('N3X_REFUSED', `${excludedNote ?? `${what} has no volumes`}, so it has no files`);
-    const fish = await startAppliance(this.#host, disks, this.#lifetime, this.#cleanup);
-    return new GuestFiles(
-      fish,
-      new Mounts(fish, await findFilesystems(fish, disks), saved.unsaved),
-      what,
-      excludedNote,
-    );
+    const boot = async (): Promise<GuestFiles> => {
+      const fish = await startAppliance(this.#host, disks, this.#lifetime, this.#cleanup);
+      return new GuestFiles(fish, new Mounts(fish, await findFilesystems(fish, disks), saved), what, excludedNote);
+    };
+    return new SavedFiles({ ...saved, disks }, what, () => {
+      this.signal.throwIfAborted();
+      this.#booting ??= boot().catch((error: unknown) => this.#fail(error));
+      return this.#booting;
+    });
   }
 }

@@ -9,7 +9,7 @@ t.test('requests share a reader, two readers are the limit, and a stop ends them
   const readers = new FileReaders({
     name: 'n1',
     dataDir: '',
-    images: { part: async () => undefined },
+    images: { part: async () => undefined, partOrView: async () => undefined },
     journal: { log: () => undefined },
     hasKvm: () => false,
   });
@@ -18,7 +18,7 @@ t.test('requests share a reader, two readers are the limit, and a stop ends them
     const disks: Source['disks'] = async (ended) => {
       opened.push(key);
       await once(ended, 'abort');
-      return { disks: [], unsaved: [] };
+      return { disks: [], folders: [], unsaved: [] };
     };
     return readers.list({ key, what: key, disks }, { path: '/', offset: 0, limit: 1 }, signal);
   };

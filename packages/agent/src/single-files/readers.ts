@@ -21,7 +21,7 @@ const READERS_MAX = 2;
 /** What the readers need of their host. */
 export interface ReaderOptions extends Omit<ApplianceHost, 'prefix'> {
   readonly dataDir: string;
-  readonly images: Pick<SnapshotImages, 'part'>;
+  readonly images: Pick<SnapshotImages, 'part' | 'partOrView'>;
   readonly journal: Pick<JournalPort, 'log'>;
 }
 
@@ -85,7 +85,7 @@ export class FileReaders {
     const anyAbort = AbortSignal.any([signal, reader.signal]);
     try {
       await reader.use(signal, async (files) => {
-        for await (const chunk of files.read(place)) {
+        for await (const chunk of files.read(place, signal)) {
           reader.moved();
           if (!output.write(chunk)) await once(output, 'drain', { signal: anyAbort });
         }

@@ -85,7 +85,8 @@ async function snapshotSource(call: FileCall, ref: string): Promise<FoundSource>
     holder,
     key: snapshot.id,
     what,
-    disks: () => snapshotDisks(backend.files.images, snapshot, spec, spec && state.vm(snapshot.vm)?.volumes),
+    disks: (signal) =>
+      snapshotDisks(backend.files.images, snapshot, spec, spec && state.vm(snapshot.vm)?.volumes, signal),
   };
 }
 
