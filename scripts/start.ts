@@ -26,7 +26,7 @@ const USAGE = `Usage: npm start [-- OPTIONS]
 
   --once        end as soon as the guest has booted
   --image       also boot a VM from a disk image, with UEFI and a screen
-  --pool DIR    keep the volumes in a new folder in DIR. On XFS or btrfs, running VMs get snapshots and replicas
+  --pool DIR    keep the volumes in a new folder in DIR. On XFS or btrfs, snapshots are instant
   --help        show this text`;
 
 const began = performance.now();

@@ -6,7 +6,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import type { Snapshot } from '@n3x/core/model/snapshot/snapshot';
 import type { BackupActionOf, BackupResult } from '@n3x/core/ports/backups';
 import { surveyImage } from '../drivers/storage/copy/image-survey.ts';
-import type { ReadableFolder } from '../drivers/storage/folders/folder-stream.ts';
+import type { ReadableFolder } from '../drivers/storage/pools/readable-folder.ts';
 import type { ImageReader, ImageView } from '../drivers/storage/pools/snapshot-images.ts';
 import { writeArchive } from './archive.ts';
 import { saveState } from './cluster-state.ts';
@@ -40,12 +40,12 @@ async function saveFolders(
   { snapshot, job }: BackupActionOf<'save'>,
   upload: Omit<FolderUpload, 'isFull'>,
 ) {
-  const isFull = work.loop().state.table('backup').get(job)?.full === true;
   let addedBytes = 0;
   for (const [position, { uid, name, fsType }] of (snapshot?.parts ?? []).entries()) {
     if (fsType !== 'folder') continue;
     const folder = (await work.images.partOrView({ snapshot: snapshot?.id ?? '', uid }))?.folder;
     if (folder === undefined) throw new N3xError('N3X_DRIVER', `the snapshot of volume ${name} is gone from its pool`);
+    const isFull = work.loop().state.table('backup').get(job)?.full === true;
     addedBytes += await uploadFolder({ ...upload, isFull }, position, folder);
   }
   return addedBytes;

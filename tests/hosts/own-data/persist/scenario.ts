@@ -228,7 +228,7 @@ export async function tryPersist(t: Test, stage: Stage): Promise<void> {
     await t.test(name, { timeout: 4 * stage.limitMs }, (t) => step(t, scene));
     if (t.passing()) continue;
     for (const host of stage.lab.hosts) {
-      const { stdout } = await host.run(['journalctl', '--unit=n3xd', '--output=cat', '--lines=40', '--grep="(warn|error)"|Action']);
+      const { stdout } = await host.run(['journalctl', '--unit=n3xd', '--output=cat']);
       t.comment(`${host.name}:\n${stdout}`);
     }
     return;

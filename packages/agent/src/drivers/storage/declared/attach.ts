@@ -34,6 +34,7 @@ import {
   place as placeAtSite,
   refuseMountsIn,
   setForeignAside,
+  stashData,
   toPool,
 } from '../volumes/site-moves.ts';
 import type { FoundVolume } from '../volumes/volume-data.ts';
@@ -129,8 +130,7 @@ export async function clearPlace(
 ): Promise<string> {
   const { layout } = host;
   const path = await sitePath(layout, name, place);
-  await park(volume.sited);
-  const site = await readSite(volume.directory);
+  const site = await stashData(volume.sited);
   if (site !== undefined && isInside(site)) await toPool(volume.sited, site);
   await displaceVolumes(host, path, volume.uid);
   await mkdir(dirname(path), { recursive: true, mode: 0o755 });
@@ -241,6 +241,10 @@ export async function unpackIfShare(store: VolumeStore, volume: HostVolume): Pro
   await store.change(volume, async (found) => void (found.stamp.fsType === 'share' && (await unpack(found))));
 }
 
+function whereText({ declared: { path }, pool }: Declared): string {
+  return path.startsWith('/') ? `at ${path} or in the pool ${pool}: is its disk mounted?` : `in the pool ${pool}`;
+}
+
 /**
  * Attaches the declared volumes of a VM that is about to start, and detaches those that it no longer has. Call it
  * before the volumes' `stamp.json` is updated for this start. Rejects with a `DriverFailure` or a system error.
@@ -252,11 +256,7 @@ export async function attachDeclared(host: DeclaredHost, vm: DriverVm): Promise<
     const found = await store.find(volume);
     // A guest must never write the blocks of what the host takes for the image of a share.
     if (found === undefined || holdsFiles(found.stamp.fsType) !== holdsFiles(volume.fsType))
-      throw new DriverFailure(
-        'VolumeMissing',
-        `volume ${volume.name} of ${vm.name} is not in the pool ${volume.pool}`,
-        true,
-      );
+      throw new DriverFailure('VolumeMissing', `volume ${volume.name} of ${vm.name} is not ${whereText(volume)}`, true);
     await unpackIfShare(store, volume);
   }
   await detachDeclared(

@@ -195,7 +195,9 @@ export async function releasePlace(
     if (found.stamp.released === transfer) return;
     const path = await sitePath(layout, vm, declared.path);
     if (needsSite(found, declared.path, path)) return await putAtPlace(host, vm, { ...volume, declared }, found);
-    const staging = declared.path.startsWith('/') ? join(dirname(path), STAGING) : layout.path(vm, STAGING);
+    const staging = declared.path.startsWith('/')
+      ? join(dirname(path), `${STAGING}-${volume.uid}`)
+      : layout.path(vm, STAGING);
     await rm(staging, { recursive: true, force: true });
     await mkdir(staging, 0o700);
     try {

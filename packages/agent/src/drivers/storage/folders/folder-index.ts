@@ -9,7 +9,7 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import type { FileHandle } from 'node:fs/promises';
+import type { FileHandle } from '../../../base/disk.ts';
 import { open, rename, rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { unlessMissing } from '../../../base/files.ts';
@@ -18,7 +18,7 @@ import { runTool } from './tools.ts';
 
 const FORMAT = '%b %y %i %n %C@ %s %T@ %p\\0';
 /** A file that has changed within this many ms may change again without a new change time. */
-const RECENT_MS = 2_000;
+export const RECENT_MS = 2_000;
 const CHUNK_BYTES = 262_144;
 
 /** One line of an index. */
@@ -73,12 +73,12 @@ export interface Listing extends Pick<ToolOptions, 'signal' | 'isLive'> {
 export async function writeIndex(folder: string, file: string, listing: Listing = {}): Promise<void> {
   const { atMs = Date.now(), only, ...options } = listing;
   const script =
-    'to=$1; shift; { find "$@" || [ $? = 1 ] || echo "find was ended" >&2; } | sort -z -t " " -k 8 -S 64M -T "${to%/*}" -o "$to"';
+    'to=$1; shift; { find "$@" || [ $? = 1 ] || echo "find was ended" >&2; } | sort -z -t " " -k 8 -S 64M -T "$(dirname "$to")" -o "$to"';
   const start = only === undefined ? ['.'] : ['-files0-from', only, '-maxdepth', '0'];
   const flagged = ['-newerct', `@${(atMs - RECENT_MS) / 1000}`, '-printf', `?${FORMAT}`, '-o', '-printf', `=${FORMAT}`];
   // The file may be a second name of another index.
   await rm(file, { force: true });
-  await runTool(['sh', '-c', script, 'find', file, ...start, ...flagged], { ...options, within: folder });
+  await runTool(['/bin/sh', '-c', script, 'find', file, ...start, ...flagged], { ...options, within: folder });
 }
 
 /** Like {@link writeIndex}, for a file that others may read meanwhile. It appears only when it is whole and durable. */

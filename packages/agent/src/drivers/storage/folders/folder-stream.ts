@@ -24,14 +24,14 @@ import {
 } from '../copy/range-frames.ts';
 import type { Received, Receiving } from '../copy/range-receiver.ts';
 import type { Sending } from '../copy/range-sender.ts';
-import type { FolderSource } from './confine.ts';
+import type { ReadableFolder } from '../pools/readable-folder.ts';
 import { confine } from './confine.ts';
 import type { TreeWork } from './folder-tree.ts';
 import { FILES, FolderTree, isUnsettled, listedIn } from './folder-tree.ts';
 import { KEEP_ALL, runTool } from './tools.ts';
 
-/** rsync's remote shell. It connects rsync to the descriptors that n3xd has given it. */
-const THROUGH_N3XD = `sh -c 'cat <&3 2>/dev/null & exec cat >&4'`;
+/** rsync's remote shell. It connects rsync to the descriptors that n3xd has given it, and ends with the other side, as ssh does. */
+const THROUGH_N3XD = `/bin/sh -c 'exec 5<&0; cat <&5 >&4 & exec cat <&3 2>/dev/null'`;
 /** What follows the flags of a server: the features that its client has had since rsync 3.2.3. */
 const FEATURES = 'e.LsfxCIvu';
 /** Time in ms between two records of the progress. */
@@ -92,15 +92,6 @@ async function runBridged(end: End, argv: readonly [string, ...string[]], bridge
 /** A folder that a host may read. */
 export interface FolderSending extends Pick<Sending, 'channel' | 'stamp' | 'pace' | 'check'> {
   readonly folder: ReadableFolder;
-}
-
-/** A folder at one moment. */
-export interface ReadableFolder {
-  source(): Promise<FolderSource>;
-  /** Returns the path of its index. `files` is the confined folder. */
-  index(files: string, signal: AbortSignal): Promise<string>;
-  /** Rejects unless all reads so far have returned the files of that moment. */
-  confirm(): Promise<void>;
 }
 
 /** Answers the target until it has everything. */
@@ -185,7 +176,7 @@ export async function receiveFolder(receiving: FolderReceiving): Promise<Receive
     await link.send(encode('rsync', { what }));
     const script = 'exec rsync "$@" 3<&0 4>&1 >&2 </dev/null';
     const argv = [
-      'sh',
+      '/bin/sh',
       '-c',
       script,
       'rsync',

@@ -1,7 +1,7 @@
 /** Brings the copy of a large file up to date by writing only the blocks that differ. rsync would write all of it. */
 
 import { constants } from 'node:fs';
-import type { FileHandle } from 'node:fs/promises';
+import type { FileHandle } from '../../../base/disk.ts';
 import { copyFile, open, unlink } from '../../../base/disk.ts';
 import { unlessMissing } from '../../../base/files.ts';
 

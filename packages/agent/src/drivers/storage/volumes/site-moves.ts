@@ -12,7 +12,7 @@ import { exists, unlessCode, unlessMissing } from '../../../base/files.ts';
 import { replaceLink } from '../../../base/guarded-files.ts';
 import { mountOf, mountPointsIn, throughWidestMount } from '../../../base/mounts.ts';
 import { setAsideInPlace, unusedPath } from '../../../base/set-aside.ts';
-import { findMissingMount } from '../../microvm/place-state.ts';
+import { findMissingMount, isVacant } from '../../microvm/place-state.ts';
 import { contentBytes, copyAttributes, copyWhole, removeTree, runTool, syncFileSystem } from '../folders/tools.ts';
 import { requireRoomIn } from '../pools/directory-room.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
@@ -185,8 +185,8 @@ export async function refuseMountsIn(path: string): Promise<void> {
   throw new DriverFailure('Unsupported', message, false);
 }
 
-/** Takes the data of a placed volume away from its site. Missing data stays missing. */
-export async function park(volume: Sited): Promise<void> {
+/** Takes the data of a placed volume away from its path. Missing data stays missing. It needs no room in the pool. */
+export async function stashData(volume: Sited): Promise<Site | undefined> {
   let site = await settleSite(volume);
   if (site?.state === 'placed' && (await locate(volume.directory, site, volume.isFolder)) !== undefined) {
     await refuseMountsIn(site.path);
@@ -194,19 +194,33 @@ export async function park(volume: Sited): Promise<void> {
     const { stash } = await newSite(site.path, 'parking');
     site = await finishParking(volume, await writeSite(volume.directory, { ...site, stash, state: 'parking' }));
   }
+  return site;
+}
+
+/** Like {@link stashData}, and leaves nothing in the VM's directory. */
+export async function park(volume: Sited): Promise<void> {
+  const site = await stashData(volume);
   if (site?.state === 'parked' && site.isInVmDirectory === true) await toPool(volume, site);
 }
 
 /** Moves a path of the host out of the way, or the entries of a mount point or subvolume. They go into the pool then. */
 export async function setForeignAside({ pool, name }: Sited, path: string, beside: string): Promise<void> {
   if (!(await isBoundary(path))) return await setAsideInPlace(path, name, pool, beside);
+  await requireRoomIn(pool, await contentBytes(path), `what ${path} has, which n3x sets aside,`);
+  // The entries are gathered first, so that nothing is deleted which the host creates during the copy.
+  const gathered = join(path, '.n3x-aside');
+  const isResumed = await exists(gathered);
+  if (!isResumed) await mkdir(gathered, 0o700);
+  if (!isResumed) await moveEntries(path, gathered, gathered);
   const kept = await unusedPath(pool, name);
   await mkdir(kept, 0o700);
-  await copyDurably(path, join(kept, basename(path))).catch(async (error: unknown) => {
+  await copyDurably(gathered, join(kept, basename(path))).catch(async (error: unknown) => {
     await rmdir(kept);
     throw error;
   });
-  await runTool(['find', path, '-xdev', '-mindepth', '1', '-delete']);
+  await removeTree(gathered);
+  if (!(await isVacant(path)))
+    throw new DriverFailure('HostError', `${path} has files that are not the guest's: stop what writes there`, true);
 }
 
 /** Puts the data of a parked volume at a path, which must be missing or an empty directory. */
