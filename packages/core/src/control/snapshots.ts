@@ -17,6 +17,7 @@ import { dataHostId, isUnchangedSince, replicaPlan } from '../machine/snapshot/r
 import { snapshotProblem } from '../machine/snapshot/request.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { failureProblem } from '../machine/volume/room.ts';
+import { isAdoptionDue } from '../machine/volume/transfer.ts';
 import { holds, isPending, SNAPSHOTS_MAX, type Snapshot, snapshotIndex } from '../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 import { type Effort, searchesPerPass } from '../scheduler/effort.ts';
@@ -138,6 +139,13 @@ function planVm(state: ClusterState, vm: Vm, wallMs: number, effort: Effort, age
   ];
 }
 
+/** Replicas have only volumes, so a VM with a `--max-loss` first gets volumes for its own places. */
+function planAdoption(state: ClusterState, name: string, wallMs: number): Decision[] {
+  const vm = state.vm(name);
+  if (vm === undefined || !isAdoptionDue(state, vm, wallMs)) return [];
+  return [commandDecision(`vmAdoptVolumes/${vm.uid}`, { type: 'vmAdoptVolumes', name, places: [], own: 'rest' })];
+}
+
 function planSnapshot(state: ClusterState, snapshot: Snapshot): Decision[] {
   const { id } = snapshot;
   if (!isNeeded(state, snapshot)) return [commandDecision(`snapshotExpire/${id}`, { type: 'snapshotExpire', id })];
@@ -163,6 +171,8 @@ function checksOf(state: ClusterState): Check[] {
       return volume === undefined ? [] : planSchedule(now, { volume, vm: undefined }, wallMs);
     });
   }
+  for (const name of [...state.indexes.unreplicated].sort())
+    checks.push((now, wallMs) => planAdoption(now, name, wallMs));
   const names = [...state.indexes.withVolumes].sort();
   for (const name of names.sort((a, b) => Number(state.waiting.has(a)) - Number(state.waiting.has(b)))) {
     checks.push((now, ...rest) => [now.vm(name) ?? []].flat().flatMap((vm) => planVm(now, vm, ...rest)));

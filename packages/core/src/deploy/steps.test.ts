@@ -2,7 +2,7 @@
 import t from 'tap';
 import { DataCluster } from '../machine/snapshot/test-cluster.ts';
 import type { DataPlace } from '../model/volume/data-place.ts';
-import { declaredStep, type RequestName, type StepInput } from './steps.ts';
+import { declaredStep, type StepInput } from './steps.ts';
 
 const prebuilt = { vcpu: 1, memoryMib: 512 };
 const source = { kind: 'flake', ref: '/nix/store/db', attribute: 'n1.microvm.vms.db', prebuilt } as const;
@@ -10,7 +10,7 @@ const IMAGE: DataPlace = { type: 'image', path: 'var.img', mountPoint: '/var', i
 const SHARE: DataPlace = { type: 'share', path: 'persist', mountPoint: '/persist', isOccupied: true };
 
 /** The request with which a deploy gives `maxLoss` to a running guest with these plain places. */
-function requestFor(places: DataPlace[], more: object = {}, answered: RequestName[] = []) {
+function requestFor(places: DataPlace[], more: object = {}) {
   const lab = new DataCluster({ source, failover: 'stay' });
   const { name, uid, assignment, generation, spec } = lab.db;
   const seen = { phase: 'running', currentRunner: source.ref, observedGeneration: generation } as const;
@@ -21,16 +21,15 @@ function requestFor(places: DataPlace[], more: object = {}, answered: RequestNam
     host: lab.state.host(1),
     deploy: { objects: [] },
     handOver: { guests: [{ name, runner: source.ref, evaluated: prebuilt, autostart: true }] },
-    answers: new Map(answered.map((one) => [one, 'refused'])),
+    answers: new Map(),
     isPatient: true,
   } as never as StepInput;
   const step = declaredStep(input, { kind: 'vm', name, spec: { ...spec, maxLossSeconds: 300 }, ...more });
   return step.type === 'request' ? step.request : step;
 }
 
-t.test('a new maxLoss makes volumes of images, unless that takes a share or an unwanted restart', async (t) => {
-  t.same(requestFor([IMAGE]), { type: 'adoptVolumes', name: 'db', paths: ['var.img'] });
-  t.equal(requestFor([IMAGE], {}, ['adoptVolumes']).type, 'apply', 'only once');
+t.test('a new maxLoss is applied at once, because the leader has the places adopted', async (t) => {
+  t.equal(requestFor([IMAGE]).type, 'apply');
   t.equal(requestFor([IMAGE, SHARE]).type, 'apply');
   t.equal(requestFor([IMAGE], { atNextStart: true }).type, 'apply');
   t.equal(requestFor([]).type, 'apply');

@@ -60,9 +60,9 @@ t.test('data outside of volumes is one gap for each way out', async (t) => {
     running(FLAKE, [
       { ...IMAGE, isOccupied: true },
       { type: 'share', path: 'my files', isOccupied: true },
-      { type: 'share', path: '/persist/a' },
-      { type: 'share', path: '/persist/b' },
-      { type: 'share', path: '/mnt/nas', isRemote: true },
+      { type: 'share', path: '/srv/a', role: 'host' },
+      { type: 'share', path: '/home', role: 'system' },
+      { type: 'share', path: '/mnt/nas', role: 'host', isRemote: true },
       { type: 'share', path: '/run/secrets', readOnly: true },
       { type: 'other', path: 'pci:0000:01:00.0' },
     ]),
@@ -70,13 +70,14 @@ t.test('data outside of volumes is one gap for each way out', async (t) => {
   t.equal(states(found), 'no no no no');
   t.same(codes(found), [
     'UpdatedByHand: updates',
-    ...['NoVolume', 'DataOutside', 'NotShared', 'DataFixed'].map((code) => `${code}: backups moves failover`),
+    ...['NoVolume', 'NoVolume', 'DataFixed', 'NotShared', 'DataFixed'].map((code) => `${code}: backups moves failover`),
     'NoSchedule: backups',
     'NoMaxLoss: failover',
   ]);
   t.same(gap(found, 'NoVolume')?.commands, ["n3xctl volume adopt db var.img 'my files'"]);
   t.same(gap(found, 'NotShared')?.commands, ['n3xctl vm update db --shared-storage /mnt/nas']);
-  t.match(gap(found, 'DataOutside')?.advice, /^No option closes this/);
+  t.match(found.gaps[2], { commands: ['n3xctl volume adopt db /srv/a'], advice: /add --exclusive/ });
+  t.equal(gap(found, 'DataFixed')?.message, "the share /home belongs to the host's system");
 });
 
 t.test('shared storage moves, and has no backups', async (t) => {

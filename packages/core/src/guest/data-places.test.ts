@@ -17,7 +17,7 @@ function obstacles(listed: object) {
   return places(listed).map((place, _, all) => [place.path, volumeObstacle(place, all)]);
 }
 
-t.test("only what lies below the VM's directory can be a volume", async (t) => {
+t.test('an image can be a volume wherever it lies, unless it is a device or has a name of n3x', async (t) => {
   const paths = [
     'root.img',
     './a.img',
@@ -30,8 +30,8 @@ t.test("only what lies below the VM's directory can be a volume", async (t) => {
   t.same(obstacles({ images: paths.map((path) => image(path)) }), [
     ['a.img', undefined],
     ['d/b.img', undefined],
-    ['/vms/other/c.img', "is outside the VM's directory"],
-    ['/vms/db2/c.img', "is outside the VM's directory"],
+    ['/vms/other/c.img', undefined],
+    ['/vms/db2/c.img', undefined],
     ['/dev/zvol/c', 'is a block device'],
     ['n3x.json', 'has a name that n3x reserves'],
   ]);

@@ -75,8 +75,11 @@ t.test('a schedule names the VMs with data that it skips, and a later share gets
   t.equal(skipped(withSource(lab.db, { volumes: [] })), '');
   t.match(skipped(withSource(sharing, { volumes: [] })), /it skips db.* photos/);
   const spec = vmSpecSchema.parse({ source: { kind: 'flake', ref: 'github:me/vms', attribute: 'db' } });
-  const dataPlaces = [{ type: 'image' as const, path: 'var.img' }];
-  t.match(skipped({ ...lab.db, spec, dataPlaces }), 'it makes no backups of db');
+  const own = { type: 'image' as const, path: 'var.img' };
+  const media = { type: 'share' as const, path: '/srv/media', role: 'host' as const };
+  t.equal(skipped({ ...lab.db, spec, dataPlaces: [own] }), '', 'the first backup adopts it');
+  t.match(skipped({ ...lab.db, spec, dataPlaces: [own, media] }), /lacks the share \/srv\/media/);
+  t.match(skipped({ ...lab.db, spec, dataPlaces: [media] }), 'it makes no backups of db');
 });
 
 t.test('a new guest of a flake lacks nothing before its build shows its disks', async (t) => {

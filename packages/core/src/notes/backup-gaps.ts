@@ -12,7 +12,7 @@ import type { VmSet } from '../model/set/vm-set.ts';
 import { ROOT_VOLUME } from '../model/vm/boot-limits.ts';
 import { bootOf, type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
-import { dataPlacesText, ownPlaces, refusalOf, unsavedText } from '../model/volume/data-place-text.ts';
+import { adoptablePlaces, dataPlacesText, unsavedText } from '../model/volume/data-place-text.ts';
 import { isExcludedFromBackups } from '../model/volume/protection.ts';
 import { isSharedFolder, placesOf, unsavedPlaces } from '../model/volume/vm-data.ts';
 import { specOf } from './vm-change.ts';
@@ -164,7 +164,7 @@ export function scheduleGapNotes(state: ClusterState, schedule: BackupSchedule, 
   const { name } = vm;
   if (vm.deleting || awaitsFirstBuild(vm) || !matchesSchedule(schedule, vm)) return [];
   // The first backup makes volumes of the guest's own places.
-  const taken = inForce(state, 9) ? ownPlaces(vm).filter((place) => refusalOf(vm, place) === undefined) : [];
+  const taken = inForce(state, 9) ? adoptablePlaces(vm) : [];
   if (taken.length > 0) {
     const rest = unsavedPlaces(vm).filter((place) => !taken.includes(place));
     return gapNotes('backup', name, taken, rest.length === 0 ? [] : [dataPlacesText(rest)]);

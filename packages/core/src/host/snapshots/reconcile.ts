@@ -171,6 +171,9 @@ function addTakeStep(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSt
   } else if (failed?.type === 'take') {
     // A retry would capture a later point in time, so the requester decides about it.
     steps.reports.push({ type: 'snapshotFailed', hostId, id, failure: failureText(failed.failure) });
+  } else if (observed.get(id)?.isView === true && snapshot.purpose !== 'backup') {
+    // Its report may still reach the log, which would then have the wrong moment for a second view.
+    steps.reports.push({ type: 'snapshotFailed', hostId, id, failure: 'its guest has stopped meanwhile' });
   } else {
     const volumes = volumesToTake(input, snapshot);
     if (typeof volumes === 'string') steps.reports.push({ type: 'snapshotFailed', hostId, id, failure: volumes });

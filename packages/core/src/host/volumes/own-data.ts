@@ -4,6 +4,7 @@ import { inForce } from '../../machine/in-force.ts';
 import { partOf } from '../../machine/snapshot/restore.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
+import { snapshotIndex } from '../../model/snapshot/snapshot.ts';
 import { lineOf } from '../../model/volume/volume.ts';
 import type { PartRef } from '../../ports/snapshots.ts';
 
@@ -26,9 +27,12 @@ export function expendableParts(state: ClusterState, hostId: number, uid: string
   const { snapshots } = state.indexes;
   const isAwaited = (id: string) =>
     snapshots.usersOf(id).some((user) => volumeOf(state, user)?.volume.origin !== undefined);
+  const { since } = volume.place;
   return snapshots.ofLine(lineOf(volume)).flatMap((id) => {
     const snapshot = state.table('snapshot').get(id);
-    const part = snapshot?.purpose === 'replica' || snapshot?.purpose === 'move' ? partOf(snapshot, volume) : undefined;
+    // A later snapshot is for other hosts. If the log lacks its report, this host would take it a second time.
+    if (snapshot?.moment === undefined || snapshotIndex(id) > since) return [];
+    const part = snapshot.purpose === 'replica' || snapshot.purpose === 'move' ? partOf(snapshot, volume) : undefined;
     return part === undefined || isAwaited(id) ? [] : { snapshot: id, uid: part.uid };
   });
 }

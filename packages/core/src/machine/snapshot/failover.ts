@@ -15,6 +15,7 @@ import { hostBoundText } from '../../model/volume/data-place-text.ts';
 import { volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
 import { poolAbilities } from '../../model/volume/pool.ts';
 import { FULL_HOSTS_MAX } from '../../model/volume/protection.ts';
+import { hasSharedFolder } from '../../model/volume/vm-data.ts';
 import { awaitedHosts } from '../host/awaited.ts';
 import type { Entry } from '../kind.ts';
 import { loadsWithout } from '../move/moving.ts';
@@ -105,8 +106,8 @@ export function chooseFailover(
   if (mayRun !== undefined) return refuse(mayRun);
   const differs = volumesDifferProblem(vm);
   if (differs !== undefined) return refuse(differs);
-  // Data outside its volumes, which no replica has, may tie the VM to its host.
-  const boundReason = vm.dataPlaces && vm.home && hostBoundText(vm);
+  // Data outside its volumes, which no replica has, may tie the VM to its host. So does a shared folder.
+  const boundReason = vm.dataPlaces && (vm.home !== undefined || hasSharedFolder(vm)) ? hostBoundText(vm) : undefined;
   if (boundReason !== undefined) return refuse(`it ${boundReason}`);
   const overQuota = quotaProblem(state, vm);
   if (overQuota !== undefined) return refuse(overQuota);

@@ -2,10 +2,12 @@
  * Looks up what the log knows about the replicas of a VM. All volumes of a VM are replicated together, at one moment,
  * in a snapshot called a "round".
  */
+
 import type { Host } from '../../model/host/host.ts';
 import type { Snapshot } from '../../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { INTERVAL_MIN_SECONDS } from '../../model/volume/protection.ts';
+import { hasSharedFolder } from '../../model/volume/vm-data.ts';
 import { lineOf } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
 import { holdersOf, snapshotsOf } from './find.ts';
@@ -38,7 +40,7 @@ export function replicaPlan(state: ClusterState, vm: Vm): ReplicaPlan | undefine
   const { maxLossSeconds = Number.POSITIVE_INFINITY, disposable } = vm.spec;
   if (disposable === true || vmVolumes(vm).length === 0) return undefined;
   // A shared folder keeps the VM on its host, where a replica is of no use.
-  if (vmVolumes(vm).some(({ declared }) => declared?.isShared)) return undefined;
+  if (hasSharedFolder(vm)) return undefined;
   let everySeconds = longestInterval(maxLossSeconds);
   let count = 1;
   for (const { protection, place, pool } of vmVolumes(vm)) {

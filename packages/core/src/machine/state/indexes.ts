@@ -82,6 +82,7 @@ export class VmIndexes implements Loads {
   readonly #unstarted = new Set<string>();
   readonly #protected = new Set<string>();
   readonly #withVolumes = new Set<string>();
+  readonly #unreplicated = new Set<string>();
   /** Names of VMs by their slot. */
   readonly #slots = new Map<number, string>();
   /** Number of uses by host port. */
@@ -156,6 +157,11 @@ export class VmIndexes implements Loads {
   /** Names of VMs with volumes, in no particular order. */
   get withVolumes(): ReadonlySet<string> {
     return this.#withVolumes;
+  }
+
+  /** Names of VMs that have a `--max-loss` and data outside their volumes, in no particular order. */
+  get unreplicated(): ReadonlySet<string> {
+    return this.#unreplicated;
   }
 
   /** Names of the VMs assigned to a host, in no particular order. */
@@ -432,6 +438,7 @@ export class VmIndexes implements Loads {
     for (const { address } of ownedAddresses(vm)) this.#addressUsers.set(address, vm.name);
     this.#countNetworks(vm, 1);
     if (vm.volumes !== undefined) this.#withVolumes.add(vm.name);
+    if (vm.spec.maxLossSeconds !== undefined && vm.home !== undefined) this.#unreplicated.add(vm.name);
     for (const volume of vmVolumes(vm)) {
       this.#volumeOwners.set(volume.uid, vm.name);
       this.#countVolume(volume, 1);
@@ -448,6 +455,7 @@ export class VmIndexes implements Loads {
     for (const { address } of ownedAddresses(vm)) this.#addressUsers.delete(address);
     this.#countNetworks(vm, -1);
     this.#withVolumes.delete(vm.name);
+    this.#unreplicated.delete(vm.name);
     for (const volume of vmVolumes(vm)) {
       this.#volumeOwners.delete(volume.uid);
       this.#countVolume(volume, -1);

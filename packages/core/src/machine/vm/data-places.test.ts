@@ -80,7 +80,7 @@ for (const [kind, spec] of Object.entries({ flake: FLAKE, module: MODULE })) {
       const lab = new Lab({ ...spec, failover: 'restart' }).report(places);
       t.match(lab.move(), /stays on n1: it (?:has|may have) data that only its host has/);
       t.notOk(isDisposable(lab.db), 'so it is not preempted or rebalanced');
-      t.match(lab.update({ maxLossSeconds: 300 }), /--max-loss cannot work/);
+      if (places !== USED) t.match(lab.update({ maxLossSeconds: 300 }), /--max-loss cannot work/);
       t.ok(vmWarnings(lab.state, lab.db, 0).some(({ code }) => code === 'DataUnprotected'));
       lab.lose();
       t.match(said(lab.assign('db', 2)), /does not have its data, which is on n1/);
@@ -102,7 +102,7 @@ for (const [kind, spec] of Object.entries({ flake: FLAKE, module: MODULE })) {
       vmVolumes(lab.db).map(({ name, fsType, created }) => [name, fsType, created]),
       [
         ['var', 'ext4', true],
-        ['persist', 'share', true],
+        ['persist', 'folder', true],
       ],
     );
     t.notOk(isDisposable(lab.db));
@@ -130,8 +130,7 @@ t.test('a stopped VM with data does not leave a host that its new build has outg
 
 t.test('an adoption counts only from its last entry on', async (t) => {
   const lab = new Lab({ ...FLAKE, failover: 'restart' }).report(USED);
-  t.match(lab.adopt(900), /n1 has 1000M free .* choose another --pool/);
-  t.equal(lab.adopt(), 'ok');
+  t.equal(lab.adopt(900), 'ok', 'data that stays in place needs no room');
   t.match(lab.move(), /being transferred/);
   lab.transferred('no space');
   t.same([lab.names, lab.db.transferFailure?.message], [[], 'no space']);
@@ -222,7 +221,7 @@ t.test('no disk becomes a share, and no share a disk', async (t) => {
   for (const uid of [image, share]) lab.run({ type: 'volumeDetach', uid });
   const attach = lab.attach.bind(lab);
   t.match(attach(image, '/persist'), /file system is ext4, not share/);
-  t.match(attach(share, '/var'), /file system is share, not ext4/);
+  t.match(attach(share, '/var'), /file system is folder, not ext4/);
   t.match(attach(share, '/other'), /cannot be the disk of a guest/);
   t.same([attach(share, '/persist'), attach(image, '/var')], ['ok', 'ok']);
   t.equal(lab.db.home, undefined);

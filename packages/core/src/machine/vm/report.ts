@@ -27,7 +27,6 @@ import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { declareNewPlaces, growDeclared } from '../volume/declared.ts';
 import { forgetDetached, updateMountPoints } from '../volume/renamed.ts';
-import { adoptOwnPlaces } from '../volume/transfer.ts';
 import { withoutOldDiskCount } from '../volume/volumes.ts';
 import { withoutColdBuild } from './cold-build.ts';
 import type { VmCommand, VmReport } from './commands.ts';
@@ -222,19 +221,13 @@ function updateDataPlaces(tx: Transaction, name: string): void {
   }
   const vm = updateMountPoints(tx, forgetDetached(tx, reported));
   const next = withReportedPlaces(tx.state, vm);
-  if (!same(next.dataPlaces, vm.dataPlaces) || !same(next.home, vm.home)) storePlaces(tx, vm, next);
-  const stored = tx.state.vm(name);
-  // Replicas have only volumes.
-  if (stored?.spec.maxLossSeconds !== undefined) adoptOwnPlaces(tx, stored);
-}
-
-function storePlaces(tx: Transaction, vm: Vm, next: Vm): void {
+  if (same(next.dataPlaces, vm.dataPlaces) && same(next.home, vm.home)) return;
   warnDroppedPlaces(tx, vm, next);
   const saved = tx.put(next);
   // The move was planned without these places.
   const whyBound = moveOf(saved) && hostBoundText(saved);
   if (whyBound !== undefined) giveUp(tx, saved, `it ${whyBound}`);
-  declareNewPlaces(tx, vm, tx.state.vm(vm.name) ?? saved);
+  declareNewPlaces(tx, vm, tx.state.vm(name) ?? saved);
 }
 
 /**

@@ -21,7 +21,8 @@ import {
   vmResources,
   vmSpecSchema,
 } from '../../model/vm/vm.ts';
-import { hostBoundText } from '../../model/volume/data-place-text.ts';
+import { adoptablePlaces, hostBoundText } from '../../model/volume/data-place-text.ts';
+import { bindingPlaces } from '../../model/volume/vm-data.ts';
 import { aboutVm } from '../about.ts';
 import { busyProblem, busyRefusal, isBusy } from '../activity/busy.ts';
 import { protectedSpecRefusal } from '../deletion/guard.ts';
@@ -124,13 +125,17 @@ function fencingChangeRefusal(state: ClusterState, vm: Vm, { spec, isFenceConfir
 
 /**
  * Refuses a new `--max-loss` for a VM with data that is bound to its host, because no replica would contain that data.
+ * The guest's own places do not count, because the leader then has them adopted.
  */
-function maxLossRefusal(vm: Vm, spec: VmSpec): Verdict | undefined {
+function maxLossRefusal(state: ClusterState, vm: Vm, spec: VmSpec): Verdict | undefined {
   const addsMaxLoss = spec.maxLossSeconds !== undefined && vm.spec.maxLossSeconds === undefined;
-  const whyBound =
-    addsMaxLoss && vm.dataPlaces !== undefined && vm.status.evaluated !== undefined
-      ? hostBoundText({ ...vm, spec })
-      : undefined;
+  if (!addsMaxLoss || vm.dataPlaces === undefined || vm.status.evaluated === undefined) return undefined;
+  const next = { ...vm, spec };
+  const adoptable = inForce(state, 9) ? adoptablePlaces(next) : [];
+  const whyBound = hostBoundText(
+    next,
+    bindingPlaces(next).filter((place) => !adoptable.includes(place)),
+  );
   return whyBound === undefined ? undefined : refused(vm, `--max-loss cannot work, because VM ${vm.name} ${whyBound}`);
 }
 
@@ -151,7 +156,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
     // Rollbacks and sets change specs too. Checking the VM's protection here refuses them as well, so that they do not
     // retry.
     protectedSpecRefusal(vm, next.spec) ??
-    maxLossRefusal(vm, next.spec) ??
+    maxLossRefusal(tx.state, vm, next.spec) ??
     inPlaceRefusal(tx.state, vm, next.spec, next.restores !== undefined) ??
     (next.restores === undefined ? macChangeRefusal(vm, next.spec) : undefined) ??
     fencingChangeRefusal(tx.state, vm, next);

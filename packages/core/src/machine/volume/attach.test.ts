@@ -269,7 +269,7 @@ t.test('sets, flakes of users and disposable VMs have their volumes otherwise', 
   t.match(
     lab.attach(uid, 'flaky'),
     refusal(
-      'only its flake can give VM flaky a further disk: declare an image or a share in the directory of VM flaky, and start it once',
+      'only its flake can give VM flaky a further disk: declare an image or a share in the configuration of VM flaky, and start it once',
     ),
   );
   lab.create('cheap', { ...inline(DATA), disposable: true });

@@ -52,6 +52,9 @@ export interface SizedPlace {
   readonly isShared?: boolean;
 }
 
+/** What a draft of volumes needs of a transaction. */
+export type Drafting = Pick<Transaction, 'state' | 'index' | 'newVolumes'>;
+
 /** The minimum size of the volume for a share with this much content. */
 export function minShareMib(contentMib: number): number {
   return Math.ceil(contentMib * SHARE_MARGIN.factor) + SHARE_MARGIN.mib;
@@ -94,7 +97,7 @@ function nearestPool(host: Host, { path }: DataPlace): string {
  * the volumes that one log entry creates.
  */
 export function draftDeclared(
-  tx: Transaction,
+  tx: Drafting,
   vm: Vm,
   host: Host,
   places: readonly SizedPlace[],

@@ -74,6 +74,7 @@ export function applyVolumeMove(tx: Transaction, command: VolumeCommand<'volumeM
     return refuse(`it is already moving to ${currentTarget}: wait until it is there, or stop that with --cancel`);
   }
   if (target.id === source.id) return unchanged({ hostId: target.id });
+  if (volume.declared?.isShared) return refuse(`others on ${source.name} use ${volume.declared.path} too`);
   if (!source.reachable) return refuse(`its host ${source.name} is unreachable`);
   if (volume.former?.hostId === target.id) {
     return refuse(`its old copy is still there, and is deleted once ${source.name} has confirmed the new one`);

@@ -30,7 +30,7 @@ import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { withHome } from '../vm/data-places.ts';
 import { unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
-import { declaredProblem, draftDeclared, minShareMib, type SizedPlace } from './declared.ts';
+import { type Drafting, declaredProblem, draftDeclared, minShareMib, type SizedPlace } from './declared.ts';
 import { detachOrDelete, withVolumes } from './volumes.ts';
 
 /** Time in ms for which n3x does not try a place again by itself, after the host has refused it. */
@@ -106,26 +106,40 @@ function staysInPlace(state: ClusterState, host: Host, added: readonly VmVolume[
   return inForce(state, 9) && !added.some(isCopied);
 }
 
+/** Drafts the volumes for {@link adoptOwnPlaces}. Empty if there is nothing to take now. */
+function draftOwn(tx: Drafting & Pick<Transaction, 'atMs'>, vm: Vm, which: 'all' | 'rest'): VmVolume[] {
+  const isRefused = ({ path }: DataPlace) =>
+    which === 'rest' && vm.refusedPlaces?.some((one) => one.path === path && Math.abs(tx.atMs - one.atMs) < REFUSED_MS);
+  const places = inForce(tx.state, 9) && vm.dataPlaces ? ownPlaces(vm).filter((place) => !isRefused(place)) : [];
+  if (places.length === 0 || vm.isolated === true || awaitsTakeOver(vm)) return [];
+  // The runner creates its images when it first starts. A refusal before that would hold for an hour.
+  const { phase, pid } = vm.status;
+  const mayHaveData = ['running', 'unhealthy', 'stopped'].includes(phase) || (which === 'all' && pid !== undefined);
+  if (!mayHaveData) return [];
+  const host = hostOrProblem(tx.state, vm, 'transfer');
+  if (typeof host === 'string' || tx.newVolumes + places.length > NEW_VOLUMES_MAX) return [];
+  const sized = places.map((place) => ({ place, mib: place.sizeMib ?? 1 }));
+  const added = draftDeclared(tx, vm, host, sized)
+    .filter((one) => staysInPlace(tx.state, host, [one]))
+    .map((one): VmVolume => ({ ...one, keep: true }));
+  return declaredProblem(tx.state, vm, host, added, true) === undefined ? added : [];
+}
+
 /**
  * Begins to take over the guest's own places, where that copies and restarts nothing. With `rest`, it skips those that
  * the host has refused lately. Returns undefined if there is nothing to take now. Nobody has named these places, so
  * their volumes outlive the VM.
  */
 export function adoptOwnPlaces(tx: Transaction, vm: Vm, which: 'all' | 'rest' = 'rest'): Verdict | undefined {
-  const isRefused = ({ path }: DataPlace) =>
-    which === 'rest' && vm.refusedPlaces?.some((one) => one.path === path && Math.abs(tx.atMs - one.atMs) < REFUSED_MS);
-  const places = inForce(tx.state, 9) && vm.dataPlaces ? ownPlaces(vm).filter((place) => !isRefused(place)) : [];
-  // The guest creates its images when it first starts.
-  const hasRun = vm.status.pid !== undefined || vm.status.phase === 'stopped';
-  if (places.length === 0 || !hasRun || vm.isolated === true || awaitsTakeOver(vm)) return undefined;
-  const host = hostOrProblem(tx.state, vm, 'transfer');
-  if (typeof host === 'string' || tx.newVolumes + places.length > NEW_VOLUMES_MAX) return undefined;
-  const sized = places.map((place) => ({ place, mib: place.sizeMib ?? 1 }));
-  const added = draftDeclared(tx, vm, host, sized)
-    .filter((one) => staysInPlace(tx.state, host, [one]))
-    .map((one): VmVolume => ({ ...one, keep: true }));
-  if (added.length === 0 || declaredProblem(tx.state, vm, host, added, true) !== undefined) return undefined;
+  const added = draftOwn(tx, vm, which);
+  if (added.length === 0) return undefined;
   return begin(tx, { ...vm, volumes: [...vmVolumes(vm), ...added] }, { type: 'adopt', isInPlace: true }, added);
+}
+
+/** Whether the own places of a VM must be adopted now, because its `--max-loss` needs replicas of them. */
+export function isAdoptionDue(state: ClusterState, vm: Vm, wallMs: number): boolean {
+  if (vm.spec.maxLossSeconds === undefined) return false;
+  return draftOwn({ state, index: state.index + 1, newVolumes: 0, atMs: wallMs }, vm, 'rest').length > 0;
 }
 
 /** Records that others use these folders of a VM too, or no longer do. Returns the stored VM. */
@@ -155,6 +169,10 @@ export function applyVmAdoptVolumes(tx: Transaction, command: VolumeCommand<'vmA
   const sizes = new Map(command.places.map(({ path, mib }) => [path, mib]));
   const places = placesToAdopt(tx.state, vm, [...sizes.keys()]);
   if (typeof places === 'string') return refuse(places);
+  const isSharedNow = ({ fsType, declared }: VmVolume) =>
+    use === 'shared' && fsType === 'folder' && declared !== undefined && !declared.isShared && sizes.has(declared.path);
+  if (vm.spec.maxLossSeconds !== undefined && vmVolumes(vm).some(isSharedNow))
+    return refuse(`a shared folder would end its replicas: first run \`n3xctl vm update ${name} --max-loss none\``);
   if (places.length === 0) return changeUse(tx, vm, command) === vm ? unchanged() : done();
   const isShared = ({ type, role }: DataPlace) =>
     type === 'share' && (use ?? (role === 'host' && 'shared')) === 'shared';

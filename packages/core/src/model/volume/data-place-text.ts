@@ -77,6 +77,11 @@ export function refusalOf({ refusedPlaces }: VmData, { path }: DataPlace): strin
   return refusedPlaces?.find((one) => one.path === path)?.message;
 }
 
+/** The {@link ownPlaces} that their host has not refused. */
+export function adoptablePlaces(vm: VmData): DataPlace[] {
+  return ownPlaces(vm).filter((place) => refusalOf(vm, place) === undefined);
+}
+
 /** Says what `volume adopt` does with a folder that may be the host's. */
 export const HOST_FOLDER_TEXT =
   'That backs it up. If only this guest uses it, add --exclusive, and it moves with the VM';
@@ -88,8 +93,12 @@ export function placeAdvice(vm: VmData & Named, place: DataPlace): string {
   if (place.type === 'unknown') return `\`${update} --rebuild\` finds out which it has`;
   const adopt = `\`n3xctl volume adopt ${vm.name} ${pastedWord(place.path)}`;
   if (isSharedFolder(vm, place)) return `others use that folder too. If they no longer do, run ${adopt} --exclusive\``;
-  if (volumeObstacle(place, placesOf(vm)) === undefined)
-    return refusalOf(vm, place) ?? `run ${adopt}\`${place.role === 'host' ? `. ${HOST_FOLDER_TEXT}` : ''}`;
+  if (volumeObstacle(place, placesOf(vm)) === undefined) {
+    // Without a path, one command takes all of the guest's own places.
+    const command =
+      (place.role ?? 'own') === 'own' ? `\`n3xctl volume adopt ${vm.name}\`` : `${adopt}\`. ${HOST_FOLDER_TEXT}`;
+    return refusalOf(vm, place) ?? `run ${command}`;
+  }
   if (place.role === 'system') return 'share a folder that is only for this guest instead, or make the share read-only';
   const paths = [...(vm.spec.sharedStorage ?? []), place.path].map((path) => `--shared-storage ${pastedWord(path)}`);
   return `change it in the configuration, or, if all hosts mount that path from one server, run \`${update} ${paths.join(' ')}\``;
@@ -113,10 +122,9 @@ interface Named {
 
 /**
  * Says why a VM cannot leave its host and how to fix that, as a clause to follow the VM's name. Undefined if no place
- * keeps it there.
+ * keeps it there. `places` are those that count.
  */
-export function hostBoundText(vm: VmData & Named): string | undefined {
-  const places = bindingPlaces(vm);
+export function hostBoundText(vm: VmData & Named, places = bindingPlaces(vm)): string | undefined {
   const [first] = places;
   if (first === undefined) return undefined;
   const problem = places.every(({ type }) => type === 'unknown')

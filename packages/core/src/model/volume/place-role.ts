@@ -1,7 +1,7 @@
 /**
  * Recognises whose a writable image or share is, from its path on the host and its mount point in the guest:
  *
- * - `own`: the guest's state. n3x takes it over as soon as its VM needs a backup, a replica or a move.
+ * - `own`: the guest's state. n3x takes it over as soon as its VM needs a snapshot, a backup or a replica.
  * - `host`: it may be the host's, such as a media library. n3x takes it only by its name.
  * - `system`: a directory of the host's system, which is never a volume.
  * - `journal`: the guest's log, which stays on the host where it was written.

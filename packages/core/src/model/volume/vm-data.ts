@@ -7,8 +7,7 @@
 
 import { isDisposableSpec, type Vm, type VmSpec, vmVolumes } from '../vm/vm.ts';
 import { type DataPlace, isBelow, isInVmDirectory, UNKNOWN_PLACE } from './data-place.ts';
-import type { DeclaredVolume, VmVolume } from './volume.ts';
-import { holdsFiles } from './volume.ts';
+import { type DeclaredVolume, holdsFiles, type VmVolume } from './volume.ts';
 
 /** The parts of a VM that say where its data is. */
 export type VmData = Pick<Vm, 'spec' | 'status' | 'dataPlaces' | 'volumes' | 'volumeTransfer' | 'refusedPlaces'>;
@@ -94,6 +93,11 @@ export function unsavedPlaces(vm: VmData): DataPlace[] {
 /** Whether a place has a volume, but the host or another guest uses that folder too. */
 export function isSharedFolder(vm: Pick<Vm, 'volumes'>, place: DataPlace): boolean {
   return vmVolumes(vm).some((one) => one.declared?.isShared === true && serves(one, place));
+}
+
+/** Whether a VM has a volume for a folder that others use too. */
+export function hasSharedFolder(vm: Pick<Vm, 'volumes'>): boolean {
+  return vmVolumes(vm).some(({ declared }) => declared?.isShared === true);
 }
 
 /** The places that keep a VM on its host. */
