@@ -13,6 +13,11 @@ t.test('through transfers, moves and failovers', async (t) => {
     placesRenamed: 2,
     placesDiscarded: 1,
     failedTransfers: 3,
+    adoptionsInPlace: 5,
+    placesRefused: 1,
+    placesVacated: 5,
+    sharedFolders: 1,
+    snapshotsUsedUp: 1,
   };
   holds(t, 'own-data', profiles, least, 30_000);
 });

@@ -3,5 +3,5 @@ import t from 'tap';
 import { holds } from '../holds.ts';
 
 t.test('guests keep their data', async (t) => {
-  holds(t, 'own-data', ['default'], { startsWithData: 1, startsAfterAdoption: 1 }, 30_000);
+  holds(t, 'own-data', ['default'], { startsWithData: 1, adoptionsInPlace: 1, startsAfterAdoption: 1 }, 30_000);
 });

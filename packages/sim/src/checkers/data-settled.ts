@@ -57,6 +57,10 @@ function hasInstantSnapshots(host: Host | undefined): boolean {
   return host !== undefined && poolAbilities(host, DEFAULT_POOL)?.snapshots === 'instant';
 }
 
+function canReplicate(host: Host | undefined): boolean {
+  return hasInstantSnapshots(host) || (host !== undefined && poolAbilities(host, DEFAULT_POOL)?.replicates === true);
+}
+
 /**
  * Reports a snapshot that is pending, that has outlived its purpose, or that is not on exactly the hosts of its
  * volumes.
@@ -122,7 +126,7 @@ function whyDiskUnsettled({ state }: DataContext, { id: hostId, name, volumes }:
  */
 function whyVolumeUnsettled(
   { state, living }: DataContext,
-  { uid, place, origin, sizeMib }: VmVolume | StoredVolume,
+  { uid, place, origin, sizeMib, fsType }: VmVolume | StoredVolume,
 ): string | undefined {
   const host = place && living.get(place.hostId);
   if (host === undefined) return undefined;
@@ -131,6 +135,8 @@ function whyVolumeUnsettled(
     const holders = state.table('snapshot').get(origin.snapshot)?.holders;
     return holders?.every(({ hostId }) => !living.has(hostId)) ? undefined : `volume ${uid} is not restored yet`;
   }
+  // A folder has no limit that its host would have to set.
+  if (fsType === 'folder') return undefined;
   const actualMib = host.volumes.disk.images.get(uid)?.sizeMib ?? sizeMib;
   return actualMib === sizeMib ? undefined : `volume ${uid} has ${actualMib} of ${sizeMib} MiB`;
 }
@@ -173,11 +179,11 @@ function whyReplicasUnsettled(context: DataContext, vm: Vm): string | undefined 
     return vmReplicas.length > 0 ? `VM ${name} still has replica ${vmReplicas[0]?.id}, and wants none` : undefined;
   if (vmReplicas.length > REPLICAS_MAX) return `VM ${name} has ${vmReplicas.length} replicas in the log`;
   const volumeHostId = volumes[0]?.place?.hostId ?? NONE;
-  if (!living.has(volumeHostId) || !hasInstantSnapshots(state.host(volumeHostId))) return undefined;
+  if (!living.has(volumeHostId) || !canReplicate(state.host(volumeHostId))) return undefined;
   if (volumes.some(({ created, origin }) => !created || origin !== undefined) || vm.assignment === null)
     return undefined;
   const others = [...state.hosts()].filter(
-    (host) => host.id !== volumeHostId && hasInstantSnapshots(host) && host.cordonedSinceMs === undefined,
+    (host) => host.id !== volumeHostId && canReplicate(host) && host.cordonedSinceMs === undefined,
   );
   const expectedHolders = Math.min(
     others.length,

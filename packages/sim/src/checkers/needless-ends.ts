@@ -20,6 +20,12 @@ export const NOT_ENDED = rule('L2 not-ended', {
   shows: ['heartbeats', 'applies'],
 });
 
+export const ADOPTED_RUNNING = rule('L2 adopted-running', {
+  summary: 'a guest runs on while its images and folders become volumes in place',
+  broken: 'A guest was ended for an adoption that copies nothing. Look at the transfer, and at the step of its host.',
+  shows: ['clients', 'applies'],
+});
+
 export const NOT_FROZEN = rule('L2 single-host', {
   summary: 'the only host of a cluster freezes no VM',
   promise: 'No other host could take a VM, so the fencing watchdog has no deadline.',
@@ -34,6 +40,8 @@ interface GuestProcess {
   readonly restarts: number;
   /** Whether the log has given a reason to end it. */
   mayEnd: boolean;
+  /** Whether an adoption in place has begun since its start. */
+  isAdopted?: boolean;
   /** The log index at which the VM was taken from this host. */
   takenIndex?: number | undefined;
   /** The log index at which this host became reachable again after that. */
@@ -46,7 +54,7 @@ function hasReason(state: ClusterState, run: GuestProcess): boolean {
   const vm = state.vm(started.name);
   const isMovingCold = vm?.moving !== undefined && moveOf(vm)?.live === undefined;
   if (vm?.uid !== started.uid || vm.deleting || vm.power === 'stopped' || isMovingCold) return true;
-  if (vm.volumeTransfer !== undefined) return true;
+  if (vm.volumeTransfer !== undefined && vm.volumeTransfer.isInPlace !== true) return true;
   if (vm.restarts !== restarts || buildGeneration(vm) > started.generation) return true;
   if ((vm.forced?.generation ?? 0) > started.generation) return true;
   if (vm.assignment?.epoch === started.epoch) return false;
@@ -135,6 +143,7 @@ export class NeedlessEndChecker implements WorldObserver {
     if (state === undefined || state.index < run.vm.epoch) return;
     run.mayEnd ||= hasReason(state, run);
     const vm = state.vm(run.vm.name);
+    if (vm?.volumeTransfer?.isInPlace === true) run.isAdopted = true;
     if (vm?.takenFrom?.load !== undefined) run.takenIndex ??= state.index;
     else if (vm?.assignment?.epoch === run.vm.epoch)
       Object.assign(run, { takenIndex: undefined, backIndex: undefined });
@@ -180,6 +189,6 @@ export class NeedlessEndChecker implements WorldObserver {
     this.#stopped = [];
     if (needless === undefined) return;
     const message = `${needless.host.name} ends VM ${needless.vm.name}, which nobody has stopped or changed, and no other host has got`;
-    throw new Violation(NOT_ENDED, message);
+    throw new Violation(needless.isAdopted === true ? ADOPTED_RUNNING : NOT_ENDED, message);
   }
 }

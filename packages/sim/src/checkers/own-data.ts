@@ -7,8 +7,11 @@
  */
 import type { Command } from '@n3x/core/machine/command';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { volumeOf } from '@n3x/core/machine/volume/volume-of';
+import { moveOf } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
+import type { VmVolume } from '@n3x/core/model/volume/volume';
 import { dataPathsIn, mountPointOf } from '../world/guest-places.ts';
 import {
   type ObservedHost,
@@ -39,6 +42,18 @@ export const TRANSFER_STOPPED = rule('S9 transfer-stopped', {
   shows: ['clients', 'applies'],
 });
 
+export const SHARED_STAYS = rule('S9 shared-stays', {
+  summary: 'a VM with a folder that others use too neither moves nor fails over to another host',
+  broken: 'The guest would have other files than the other users of its folder. Look at the last entry.',
+  shows: ['clients', 'applies'],
+});
+
+export const NOT_VACATED = rule('S9 not-vacated', {
+  summary: 'data leaves its path only if n3x has taken it over, and nobody else uses it',
+  broken: 'A host has taken away data that had to stay. Look at how the adoption of that volume has ended.',
+  shows: ['clients', 'applies'],
+});
+
 /** The data that a guest must find when it starts. */
 interface Guest {
   /** Its last writes, by path. */
@@ -63,12 +78,19 @@ export class OwnDataChecker implements WorldObserver {
     placesRenamed: 0,
     placesDiscarded: 0,
     failedTransfers: 0,
+    adoptionsInPlace: 0,
+    placesRefused: 0,
+    placesVacated: 0,
+    sharedFolders: 0,
   };
   readonly #state: () => ClusterState | undefined;
   readonly #runs: (hostId: number, name: string) => boolean;
   readonly #guests = new Map<string, Guest>();
   /** The volumes of each snapshot as it was taken, by its id. */
   readonly #snapshots = new Map<string, ReadonlyMap<string, number>>();
+
+  /** The volumes of adoptions that have not succeeded, so far or for good. */
+  readonly #notTakenOver = new Set<string>();
 
   /** `state` returns the committed state. `runs` says whether a host has a process of a VM, even a frozen one. */
   constructor(state: () => ClusterState | undefined, runs: (hostId: number, name: string) => boolean) {
@@ -86,8 +108,10 @@ export class OwnDataChecker implements WorldObserver {
   /** An entry was applied. */
   applied(changes: readonly ObjectChange[], applied: AppliedProposal | undefined): void {
     const state = this.#state();
-    for (const { object: vm } of changes) {
+    for (const { object: vm, before: was } of changes) {
       if (vm?.kind !== 'vm' || state === undefined) continue;
+      if (was?.kind === 'vm') this.#trackAdoption(was, vm, applied?.proposal.command);
+      if (was?.kind === 'vm') checkSharedStays(was, vm);
       const guest = this.#guestNamed(vm.name);
       const before = guest.paths;
       guest.paths = new Map(vmVolumes(vm).map(({ uid, declared }) => [uid, declared?.path ?? '']));
@@ -95,6 +119,16 @@ export class OwnDataChecker implements WorldObserver {
       this.#trackRenames(guest, before);
       trackSpec(guest, vm);
     }
+  }
+
+  #trackAdoption(was: Vm, vm: Vm, command: Command | undefined): void {
+    if (vm.volumeTransfer?.type === 'adopt') for (const uid of vm.volumeTransfer.volumes) this.#notTakenOver.add(uid);
+    if (sharedFolderOf(was) === undefined && sharedFolderOf(vm) !== undefined) this.counts.sharedFolders++;
+    if (command?.type !== 'vmVolumesTransferred' || command.index !== was.volumeTransfer?.index) return;
+    if (command.refused !== undefined) this.counts.placesRefused++;
+    if (command.failure !== undefined) return;
+    for (const uid of was.volumeTransfer.volumes) this.#notTakenOver.delete(uid);
+    if (was.volumeTransfer.isInPlace === true) this.counts.adoptionsInPlace++;
   }
 
   /** Moves the expected data of each volume whose path has changed to its new path. */
@@ -131,7 +165,7 @@ export class OwnDataChecker implements WorldObserver {
       const last = data.get(declared?.path ?? '');
       const content = origin?.type === 'snapshot' ? this.#snapshots.get(origin.snapshot)?.get(origin.uid) : undefined;
       if (last === undefined || content === undefined) continue;
-      data.set(last.path, { ...last, content, volume: uid, epoch: this.#state()?.index ?? 0 });
+      data.set(last.path, { ...last, content, volume: uid, isAdopted: false, epoch: this.#state()?.index ?? 0 });
       this.counts.placesFromReplicas++;
     }
   }
@@ -159,9 +193,20 @@ export class OwnDataChecker implements WorldObserver {
         if (!isDisposable) throw new Violation(NOT_DELETED, `${host.name} deletes ${event.path} of VM ${name}`);
         this.counts.placesDiscarded++;
         return;
+      case 'vacated':
+        this.#checkVacated(host, event);
+        return;
       default:
         this.#checkTransfer(host, event);
     }
+  }
+
+  /** A host that lags cannot know that a folder has become shared, so its own state decides that. */
+  #checkVacated(host: ObservedHost, { name, path, volume }: Extract<PlaceEvent, { volume: string }>): void {
+    const wrong = (why: string) => new Violation(NOT_VACATED, `${host.name} vacates ${path} of VM ${name}, ${why}`);
+    if (this.#notTakenOver.has(volume)) throw wrong('which n3x has never taken over');
+    if (host.loop && volumeOf(host.loop.state, volume)?.volume.declared?.isShared) throw wrong('which others use too');
+    this.counts.placesVacated++;
   }
 
   /** Checks that the guest does not run while a host transfers its data. */
@@ -204,8 +249,24 @@ export class OwnDataChecker implements WorldObserver {
   #count(last: PlaceContent, found: PlaceContent, hasMoved: boolean): void {
     if (hasMoved) this.counts.startsWithMovedPlaces++;
     if (found.volume === undefined) this.counts[last.volume === undefined ? 'startsWithFiles' : 'startsAfterRelease']++;
-    else if (last.volume === undefined) this.counts.startsAfterAdoption++;
+    else if (last.volume === undefined || last.isAdopted) this.counts.startsAfterAdoption++;
   }
+}
+
+function sharedFolderOf(vm: Vm): VmVolume | undefined {
+  return vmVolumes(vm).find(({ declared }) => declared?.isShared === true);
+}
+
+/** Checks that no entry takes a VM with a shared folder, or that folder, to another host. */
+function checkSharedStays(was: Vm, vm: Vm): void {
+  const { name, place } = sharedFolderOf(was) ?? {};
+  const folder = vmVolumes(vm).find((one) => one.name === name && one.declared?.isShared === true);
+  if (place === undefined || folder === undefined || vm.spec.disposable === true) return;
+  const hostIds = [folder.place?.hostId, vm.assignment?.hostId, moveOf(vm)?.targetId];
+  const other = hostIds.find((id) => id !== undefined && id !== place.hostId);
+  if (other === undefined) return;
+  const message = `VM ${vm.name} goes to host ${other}, but shares ${folder.declared?.path} on ${place.host}`;
+  throw new Violation(SHARED_STAYS, message);
 }
 
 /**

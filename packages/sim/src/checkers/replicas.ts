@@ -33,16 +33,18 @@ export const REPLACED_KEPT = rule('S5 replaced-kept', {
 /** Whether a user wants replicas of this VM. */
 export function wantsReplicas(vm: Vm): boolean {
   const volumes = vmVolumes(vm);
-  if (vm.deleting || volumes.length === 0) return false;
+  if (vm.deleting || volumes.length === 0 || volumes.some(({ declared }) => declared?.isShared)) return false;
   return (
     vm.spec.maxLossSeconds !== undefined || volumes.some(({ protection }) => (protection?.replicateSeconds ?? 0) > 0)
   );
 }
 
-/** The members that hold a snapshot, apart from the host with the VM's data. */
+/** The members that hold a snapshot, apart from the host with the VM's data. A view on a former host is no copy. */
 export function otherHolders(state: ClusterState, vm: Vm, { holders }: Snapshot): Snapshot['holders'] {
   const volumeHostId = vmVolumes(vm)[0]?.place?.hostId;
-  return holders.filter(({ hostId }) => hostId !== volumeHostId && state.host(hostId) !== undefined);
+  return holders.filter(
+    ({ hostId, isView }) => hostId !== volumeHostId && isView !== true && state.host(hostId) !== undefined,
+  );
 }
 
 /** The replicas of a VM that the log knows, the newest first. */

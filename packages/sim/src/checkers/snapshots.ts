@@ -47,6 +47,12 @@ export const SNAPSHOT_COPY = rule('L2 snapshot-copy', {
   shows: ['clients', 'applies'],
 });
 
+export const SNAPSHOT_AWAITED = rule('S5 snapshot-awaited', {
+  summary: 'a host gives the files of a snapshot to a volume only if no restore waits for that snapshot',
+  broken: 'A restore has lost its source. Look at the volumes that name the snapshot as their origin.',
+  shows: ['clients', 'applies'],
+});
+
 /** What the rules about snapshots and replicas look at. */
 export interface DataWorld {
   readonly history: DataHistory;
@@ -70,7 +76,14 @@ const DELETIONS: ReadonlySet<Command['type'] | undefined> = new Set(['volumeDele
 
 /** Watches snapshots on the disks and in the log. */
 export class SnapshotChecker implements WorldObserver {
-  readonly counts = { snapshotsTaken: 0, snapshotsFetched: 0, fetchesByBase: 0, snapshotsExpired: 0, liveCopies: 0 };
+  readonly counts = {
+    snapshotsTaken: 0,
+    snapshotsFetched: 0,
+    fetchesByBase: 0,
+    snapshotsExpired: 0,
+    liveCopies: 0,
+    snapshotsUsedUp: 0,
+  };
   readonly #view: DataWorld;
   /** For each pending snapshot, the content of its volumes at its request. */
   readonly #contentAtRequest = new Map<string, ReadonlyMap<string, number>>();
@@ -86,10 +99,22 @@ export class SnapshotChecker implements WorldObserver {
     if (event.type === 'incremental') this.counts.fetchesByBase += 1;
     if (known === undefined) return;
     if (event.type === 'taken') this.#checkTaken(host, known, event.contents);
+    if (event.type === 'usedUp') this.#checkUsedUp(host, known);
     if (event.type === 'fetched') this.#checkFetched(host, known, event.contents);
     if (event.type === 'dropped' && known.holders.some(({ hostId }) => hostId === host.id)) {
       throw new Violation(SNAPSHOT_HELD, `${host.name} deletes snapshot ${known.id}, and the log counts on it there`);
     }
+  }
+
+  /** Judges by the host's own state, because the host cannot know of a restore that is not there yet. */
+  #checkUsedUp({ name, loop }: ObservedHost, { id, purpose }: Snapshot): void {
+    if (purpose !== 'replica' && purpose !== 'move')
+      throw new Violation(SNAPSHOT_KEPT, `${name} uses up snapshot ${id}, which is for a ${purpose}`);
+    const volumes = loop ? [...[...loop.state.vms()].flatMap(vmVolumes), ...loop.state.table('volume').all()] : [];
+    const waiting = volumes.find(({ origin }) => origin?.type === 'snapshot' && origin.snapshot === id);
+    if (waiting !== undefined)
+      throw new Violation(SNAPSHOT_AWAITED, `${name} uses up snapshot ${id}, for which volume ${waiting.uid} waits`);
+    this.counts.snapshotsUsedUp += 1;
   }
 
   /**
@@ -187,7 +212,15 @@ export class SnapshotChecker implements WorldObserver {
     const host = state.host(now.hostId);
     const vm = of && state.vm(now.vm);
     if (host === undefined || !parts.some(({ pool }) => poolAbilities(host, pool)?.snapshots === 'copy')) return;
-    if (was?.moment === undefined && (moment?.consistency ?? 'stopped') !== 'stopped') this.counts.liveCopies += 1;
+    // The snapshots of a folder share their unchanged files.
+    if (parts.every(({ fsType }) => fsType === 'folder')) return;
+    const isLive = was?.moment === undefined && (moment?.consistency ?? 'stopped') !== 'stopped';
+    const isLiveCopy = isLive && !now.holders.some(({ isView }) => isView);
+    if (isLiveCopy) this.counts.liveCopies += 1;
+    if (purpose === 'replica' && parts.every(({ pool }) => poolAbilities(host, pool)?.replicates === true)) {
+      if (isLiveCopy) throw new Violation(SNAPSHOT_COPY, `replica ${id} is a full copy of the running VM ${now.vm}`);
+      return;
+    }
     if (was !== undefined || ['user', 'backup', 'clone', 'image'].includes(purpose)) return;
     if (vm?.power !== 'running' || vm.assignment === null) return;
     throw new Violation(SNAPSHOT_COPY, `snapshot ${id} copies the running VM ${vm.name} in full, for a ${purpose}`);

@@ -6,8 +6,8 @@ const OWN = { workload: 'own-data', profile: 'default', hosts: 3, durationMs: 30
 /** The planted bugs of S9. */
 export const OWN_DATA_MUTATIONS: readonly Mutation[] = [
   bug('module-places-ignored', 'only the places of a flake keep a VM on its host', OWN, {
-    find: 'return vm.spec.disposable === true ? [] : placesOf(vm)',
-    replace: "return vm.spec.disposable === true || vm.spec.source.kind === 'inline' ? [] : placesOf(vm)",
+    find: 'if (vm.spec.disposable === true) return [];',
+    replace: "if (vm.spec.disposable === true || vm.spec.source.kind === 'inline') return [];",
   }),
   bug('start-before-places', 'a host starts a build before the log has its places', OWN, {
     find: '!placesAreKnown(vm, observed)',
@@ -39,9 +39,9 @@ export const OWN_DATA_MUTATIONS: readonly Mutation[] = [
       replace: "if (mountPoint === undefined || volume.declared?.path === 'state.img' || places.some(",
     },
   ),
-  bug('adoption-of-first-place', 'an adoption copies only its first place', OWN, {
-    find: "begin(tx, { ...vm, volumes: [...vmVolumes(vm), ...added] }, 'adopt', added)",
-    replace: "begin(tx, { ...vm, volumes: [...vmVolumes(vm), ...added] }, 'adopt', added.slice(0, 1))",
+  bug('adoption-of-first-place', 'an adoption takes only its first place', OWN, {
+    find: '...added] }, how, added)',
+    replace: '...added] }, how, added.slice(0, 1))',
   }),
   bug(
     'adoption-counts-early',
@@ -61,11 +61,36 @@ export const OWN_DATA_MUTATIONS: readonly Mutation[] = [
     replace: "transfer.type === 'adopt' && failure === undefined",
   }),
   bug('failed-transfer-stays', 'a failure does not end a transfer', OWN, {
-    find: '{ report: { ...report, failure: failure.message.slice(0, 512) } }',
+    find: '{ report: { ...report, failure: failure.message.slice(0, 512), ...(isInPlace && { refused: next.uid }) } }',
     replace: 'undefined',
   }),
   bug('removal-discards-data', 'the removal of any VM deletes its images and shares', OWN, {
     find: 'vm.spec.disposable === true && !vm.deleting && ',
     replace: '',
   }),
+  bug('adoption-restarts', 'a host stops the guest for an adoption in place', OWN, {
+    find: 'volumeTransfer !== undefined && volumeTransfer.isInPlace !== true',
+    replace: 'volumeTransfer !== undefined',
+  }),
+  bug('shared-folder-moves', 'a shared folder does not keep its VM on the host', OWN, {
+    find: " === 'host' || isSharedFolder(vm, place));",
+    replace: " === 'host');",
+  }),
+  bug('refused-place-vacated', 'the data of a failed adoption leaves its path', OWN, {
+    find: 'volume?.created === true && volume.declared',
+    replace: 'volume !== undefined && volume.declared',
+  }),
+  bug('shared-folder-vacated', 'a shared folder leaves its path', OWN, {
+    find: ' && volume.declared?.isShared !== true;',
+    replace: ';',
+  }),
+  bug(
+    'awaited-snapshot-used-up',
+    'a volume gets the files of a snapshot for which a restore waits',
+    { ...OWN, profile: 'calm', budget: 100 },
+    {
+      find: 'part === undefined || isAwaited(id)',
+      replace: 'part === undefined',
+    },
+  ),
 ];

@@ -50,7 +50,7 @@ export const VOLUME_SNAPSHOT_MUTATIONS: readonly Mutation[] = [
     'a host creates an empty image for a restored volume',
     { budget: 40, ...SNAPSHOTS },
     {
-      find: "{ type: 'restore', volume: hostVolume(volume), from }",
+      find: "{ type: 'restore', volume: hostVolume(volume), from, ...(mayUseUp && { mayUseUp }) }",
       replace: "{ type: 'create', volume: hostVolume(volume) }",
     },
   ),
@@ -74,8 +74,8 @@ export const VOLUME_SNAPSHOT_MUTATIONS: readonly Mutation[] = [
     'schedules, replicas and moves copy a running VM in full',
     { budget: 40, ...SNAPSHOTS },
     {
-      find: 'const mayCopy = WORTH_A_COPY.includes(subject.purpose);',
-      replace: 'const mayCopy = true;',
+      find: 'purposeProblem(state, subject, volume, runs)',
+      replace: "purposeProblem(state, { ...subject, purpose: 'user' }, volume, runs)",
     },
   ),
   bug(

@@ -4,7 +4,9 @@
  */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
+import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { holds } from '@n3x/core/model/snapshot/snapshot';
 import { type Vm, type VmSpec, type VmSpecInput, vmSpecSchema, vmVolumes } from '@n3x/core/model/vm/vm';
 import { BAD_MODULE } from '../world/driver-parts.ts';
 import { dataPathsIn, declarationText, type PlaceName, SHARED_STORAGE } from '../world/guest-places.ts';
@@ -13,6 +15,9 @@ import type { PickRandom } from './asker.ts';
 /** The name of a VM that needs a host of its own, and preempts others for it. */
 export const URGENT = 'urgent';
 const URGENT_SPEC = vmSpecSchema.parse({ source: { kind: 'inline' }, memoryMib: 32_768, priority: 10 });
+
+/** Maximum number of volumes that users restore from snapshots. */
+const COPIES_MAX = 12;
 
 /** The lists of places that a source may declare. `guest-places.ts` defines each name. */
 const PLACE_LISTS: readonly (readonly PlaceName[])[] = [
@@ -27,6 +32,10 @@ const PLACE_LISTS: readonly (readonly PlaceName[])[] = [
   ['var', 'persist', 'tuned'],
   ['var', 'outside'],
   ['persist', 'nas'],
+  ['folder'],
+  ['folder', 'disk'],
+  ['folder', 'busy'],
+  ['folder', 'outside'],
 ];
 
 const FAILOVER_SETTINGS: readonly Partial<VmSpecInput>[] = [
@@ -90,15 +99,35 @@ const shareStorage: RequestMaker = ({ vm: { name, spec } }) => ({
   rebuild: false,
 });
 
+/** An adoption in place restarts nothing, so only a later start shows what the guest finds. */
+const restart: RequestMaker = ({ state, pick }) => {
+  const vm = pick(
+    [...state.vms()].filter((one) => vmVolumes(one).some(({ created, writer }) => created && writer === 0)),
+  );
+  return vm && { type: 'vmRestart', name: vm.name };
+};
+
 const rollBack: RequestMaker = ({ vm }) => ({ type: 'vmRollback', name: vm.name });
 
-/** Asks to turn most of the places in the VM's own directory (those with a relative path) into volumes. */
-const adoptVolumes: RequestMaker = ({ vm, random }) => {
-  const paths = dataPathsIn(JSON.stringify(vm.spec.source)).filter(
-    (path) => !path.startsWith('/') && random.below(6) > 0,
-  );
-  return { type: 'vmAdoptVolumes', name: vm.name, places: paths.map((path) => ({ path, mib: 64 })) };
+/** Asks to turn most of the VM's places into volumes. Now and then it says who uses its folders. */
+const adoptVolumes: RequestMaker = ({ vm, pick, random }) => {
+  const paths = dataPathsIn(JSON.stringify(vm.spec.source)).filter(() => random.below(6) > 0);
+  const use = random.below(4) === 0 ? pick(['shared', 'exclusive'] as const) : undefined;
+  return {
+    type: 'vmAdoptVolumes',
+    name: vm.name,
+    places: paths.map((path) => ({ path, mib: 64 })),
+    ...(use && { use }),
+  };
 };
+
+/** Has the guest's own places adopted, as a backup does. */
+const adoptOwn: RequestMaker = ({ vm }) => ({ type: 'vmAdoptVolumes', name: vm.name, places: [], own: 'all' });
+
+const limitLoss: RequestMaker = ({ vm: { name, spec } }) =>
+  spec.disposable === true
+    ? undefined
+    : { type: 'vmUpdate', name, spec: { ...spec, failover: 'restart', maxLossSeconds: 24 }, rebuild: false };
 
 /** Hands the VM back, so that n3x no longer manages it. Skips a VM that should run but has no process yet. */
 const release: RequestMaker = ({ vm }) =>
@@ -173,7 +202,10 @@ const WEIGHTS: readonly (readonly [RequestMaker, number])[] = [
   [rebuild, 1],
   [shareStorage, 1],
   [rollBack, 1],
+  [restart, 3],
   [adoptVolumes, 8],
+  [adoptOwn, 2],
+  [limitLoss, 1],
   [release, 3],
   [migrate, 8],
   [replicate, 5],
@@ -185,9 +217,25 @@ const WEIGHTS: readonly (readonly [RequestMaker, number])[] = [
 ];
 const WEIGHTED_MAKERS = WEIGHTS.flatMap(([maker, weight]) => new Array<RequestMaker>(weight).fill(maker));
 
+/** Restores a copy from the snapshot that has brought the data of a VM to the host on which it is about to start. */
+const copySnapshot: RequestMaker = ({ state, pick }) => {
+  const starting = [...state.vms()].filter(({ status }) => status.phase === 'starting' && status.pid === undefined);
+  const choices = starting.flatMap(vmVolumes).flatMap((volume) =>
+    snapshotsOf(state, volume).flatMap((one) => {
+      const hostId = volume.place?.hostId ?? one.hostId;
+      return one.hostId !== hostId && holds(one, hostId) ? { uid: volume.uid, snapshot: one.id } : [];
+    }),
+  );
+  const copies = [...state.table('volume').all()].filter(({ name }) => name.startsWith('copy-'));
+  const choice = copies.length < COPIES_MAX ? pick(choices) : undefined;
+  return choice && { type: 'volumeRestore', ...choice, as: `copy-${state.index}` };
+};
+
 /** The next request, if the user has one. */
 export function drawRequest(view: RequestContext): Command | undefined {
+  const copy = copySnapshot(view);
+  if (copy !== undefined) return copy;
   // A VM must be left alone for a while to get replicas.
   const isLeftAlone = view.vm.spec.maxLossSeconds !== undefined && view.random.below(6) > 0;
-  return (isLeftAlone ? adoptVolumes : view.pick(WEIGHTED_MAKERS))?.(view);
+  return (isLeftAlone ? undefined : view.pick(WEIGHTED_MAKERS))?.(view);
 }

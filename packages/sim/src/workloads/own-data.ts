@@ -21,7 +21,15 @@ const GUEST_COUNT = 8;
 
 /** Returns the workloads with such guests, by name. `next` is what the ordinary clients do meanwhile. */
 export function ownDataWorkloads(next: Workload['next']): Record<string, Workload> {
-  const base = { clients: 1, pauseMs: 3_000, membership: false, ownData: true, data: 'replicas', next } as const;
+  const base = {
+    clients: 1,
+    pauseMs: 3_000,
+    membership: false,
+    ownData: true,
+    data: 'replicas',
+    views: true,
+    next,
+  } as const;
   return {
     'own-data': {
       ...base,

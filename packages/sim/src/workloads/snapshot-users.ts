@@ -268,14 +268,15 @@ export function clocksAgree({ data }: Workload, random: Random): boolean {
 
 /**
  * Returns how the pools of a host take snapshots in a workload, or undefined if they take none. Usually one host can
- * only copy. With replicas, that holds only for every fourth seed.
+ * only copy. With replicas, that holds only for every fourth seed. The guests of `ownData` find only such pools
+ * with every second seed.
  */
 export function poolsOf(
-  { data, live, lostChanges, images, mirrors, backups }: Workload,
+  { data, live, lostChanges, images, mirrors, backups, ownData }: Workload,
   seed: number,
   host: string,
 ): PoolAbilities['snapshots'] | undefined {
-  if (mirrors && backups) return 'copy';
+  if ((mirrors && backups) || (ownData && seed % 2 === 0)) return 'copy';
   if (images) return host === 'n3' ? 'copy' : 'instant';
   // Without `data`, only the workloads `live` and `lostChanges` need snapshots.
   if (data === undefined) return (live ?? lostChanges) && 'instant';

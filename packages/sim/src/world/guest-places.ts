@@ -7,15 +7,22 @@ import type { DataPlace } from '@n3x/core/model/volume/data-place';
 /** A folder that all hosts have. */
 export const SHARED_STORAGE = '/mnt/nas';
 
+/** A folder that a host adopts only if a user says who uses it. */
+export const BUSY_FOLDER = '/persist/busy';
+
 const PLACES = {
   var: { type: 'image', path: 'var.img', mountPoint: '/var', sizeMib: 64, fsType: 'ext4' },
   renamed: { type: 'image', path: 'state.img', mountPoint: '/var', sizeMib: 64, fsType: 'ext4' },
   // Without a size, only `volume adopt` makes it a volume.
   tuned: { type: 'image', path: 'tuned.img', mountPoint: '/srv', fsType: 'ext4' },
   persist: { type: 'share', path: 'persist', mountPoint: '/persist' },
-  outside: { type: 'share', path: '/srv/media', mountPoint: '/media' },
+  folder: { type: 'share', path: '/persist/guest', mountPoint: '/var/lib', role: 'own' },
+  disk: { type: 'image', path: '/persist/guest.img', mountPoint: '/data', sizeMib: 64, fsType: 'ext4', role: 'own' },
+  /** A folder that looks like the guest's own, but that the host uses too. */
+  busy: { type: 'share', path: BUSY_FOLDER, mountPoint: '/var/lib/busy', role: 'own' },
+  outside: { type: 'share', path: '/srv/media', mountPoint: '/media', role: 'host' },
   /** A share on storage that all hosts have. */
-  nas: { type: 'share', path: SHARED_STORAGE, mountPoint: '/nas' },
+  nas: { type: 'share', path: SHARED_STORAGE, mountPoint: '/nas', role: 'host', isRemote: true },
   /** The store's overlay, which the runner deletes at each start. It therefore cannot become a volume. */
   overlay: { type: 'image', path: 'overlay.img', mountPoint: '/nix/.rw-store', obstacle: 'scratch' },
   store: { type: 'share', path: '/nix/store', readOnly: true },

@@ -17,12 +17,16 @@ export const SIMULATED_FACTS: HostFacts = {
   fence: { works: true, message: 'the simulated switch' },
 };
 
-/** The facts of a host whose build reads the command formats `formats`. With `snapshots`, it reports its pool. */
-export function factsOf(formats: FormatRange, snapshots?: PoolAbilities['snapshots']): HostFacts {
+/**
+ * The facts of a host whose build reads the command formats `formats`. With `snapshots`, it reports its pool.
+ * With views, a pool that copies can replicate running guests.
+ */
+export function factsOf(formats: FormatRange, snapshots?: PoolAbilities['snapshots'], hasViews = false): HostFacts {
   const facts: HostFacts = { ...SIMULATED_FACTS, n3xVersion: `0.${formats[1]}.0`, commandFormats: [...formats] };
   if (snapshots === undefined) return facts;
   // `changes`: the pool knows what has changed since a snapshot without reading the data.
-  const can = { backend: 'simulated', snapshots, changes: snapshots === 'instant' };
+  const replicates = snapshots === 'copy' && hasViews && formats[1] >= 9 && { replicates: true as const };
+  const can = { backend: 'simulated', snapshots, changes: snapshots === 'instant', ...replicates };
   return { ...facts, pools: [{ name: DEFAULT_POOL, sizeMib: 1_048_576, can }] };
 }
 

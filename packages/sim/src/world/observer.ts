@@ -27,8 +27,8 @@ export type VolumeEvent = 'found' | 'written' | 'copied' | 'removed' | 'discarde
 
 /** An event of a snapshot on one machine. */
 export type SnapshotEvent =
-  /** An action begins, a fetch needs only a difference, or a whole snapshot is deleted. */
-  | { readonly type: 'began' | 'incremental' | 'dropped'; readonly id: string }
+  /** An action begins, a fetch needs only a difference, or a whole snapshot is deleted or becomes a volume. */
+  | { readonly type: 'began' | 'incremental' | 'dropped' | 'usedUp'; readonly id: string }
   /** The snapshot is complete. `contents` has its volumes by uid. */
   | { readonly type: 'taken' | 'fetched'; readonly id: string; readonly contents: ReadonlyMap<string, number> };
 
@@ -42,16 +42,21 @@ export interface PlaceContent {
   readonly content: number;
   /** The uid of the volume at that path. Undefined for a plain file. */
   readonly volume: string | undefined;
+  /** Set if that volume was adopted in place, after the process had started. */
+  readonly isAdopted: boolean;
   /** The assignment of the process, and the generation that it was started for. */
   readonly epoch: number;
   readonly generation: number;
 }
 
-/** An event of the images and shares of the VM `name`. `found`: its guest starts, or is handed back. */
+/**
+ * An event of the images and shares of the VM `name`. `found`: its guest starts, or is handed back. `adopting`: the data
+ * is copied into a volume. `vacated`: the data of a volume leaves its path.
+ */
 export type PlaceEvent = { readonly name: string } & (
   | { readonly type: 'found' | 'written'; readonly places: readonly PlaceContent[] }
   | { readonly type: 'deleted'; readonly path: string }
-  | { readonly type: 'adopting' | 'releasing'; readonly path: string; readonly volume: string }
+  | { readonly type: 'adopting' | 'releasing' | 'vacated'; readonly path: string; readonly volume: string }
 );
 
 /** A host as an observer sees it. */

@@ -21,6 +21,8 @@ export interface Image {
   sizeMib: number;
   /** The last transfer for which it was released, which copies its data back to the VM's own directory. */
   released?: number;
+  /** Set while it may have the files of a snapshot, until its guest starts. */
+  isBorrowed?: boolean;
   /** The id of the move that brought it into its pool. */
   readonly move?: number;
 }
@@ -47,6 +49,8 @@ export interface StoredSnapshot {
   pieces: number;
   /** Whether all its volumes are complete on the disk. */
   isWhole: boolean;
+  /** Set if its files have become volumes. */
+  isUsedUp?: true;
   /** When it was taken, and how consistent its data is. */
   moment?: Moment;
   /**

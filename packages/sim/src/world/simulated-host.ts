@@ -4,6 +4,7 @@
  */
 
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
+import { expendableParts, mustVacate } from '@n3x/core/host/volumes/own-data';
 import { HostLoop } from '@n3x/core/loop/host-loop';
 import type { LoopInput } from '@n3x/core/loop/input';
 import { DEFAULT_LOOP_OPTIONS, type LoopOptions } from '@n3x/core/loop/options';
@@ -105,6 +106,9 @@ export class SimulatedHost implements ObservedHost {
     this.volumes.places = new SimulatedPlaces({
       onEvent: (event) => parts.observer.place?.(this, event),
       contentOf: (uid) => this.volumes.contentOf(uid),
+      write: (uid) => this.volumes.write([{ uid }]),
+      vacates: (uid) =>
+        this.loop !== undefined && this.volumes.image(uid)?.released === undefined && mustVacate(this.loop.state, uid),
     });
     this.driver = new SimulatedDriver(
       ...([timeline, random.fork('driver'), () => this.clock.nowMs, parts.driver] as const),
@@ -120,6 +124,11 @@ export class SimulatedHost implements ObservedHost {
     this.volumes.poolMoves.processOf = (name) => this.driver.processOf(name);
     if (parts.snapshots !== undefined) {
       this.volumes.isFull = () => this.driver.isFull;
+      this.volumes.isCopyPool = parts.snapshots === 'copy';
+      this.volumes.onUnborrow = (uid) => {
+        for (const { snapshot } of this.loop ? expendableParts(this.loop.state, this.id, uid) : [])
+          this.#snapshots?.useUp(snapshot);
+      };
       this.#snapshots = new SimulatedSnapshots({
         time: timeline,
         random: random.fork('snapshots'),
@@ -197,7 +206,7 @@ export class SimulatedHost implements ObservedHost {
 
   /** What it reports about itself. */
   get facts(): HostFacts {
-    const usual = factsOf(this.#formats, this.#parts.snapshots);
+    const usual = factsOf(this.#formats, this.#parts.snapshots, this.#parts.hasViews);
     const facts = this.fence.resetIfOverdue === undefined ? usual : { ...usual, resetSeconds: RESET_SECONDS };
     return this.#parts.sources?.facts(facts) ?? facts;
   }

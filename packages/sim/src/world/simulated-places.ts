@@ -3,6 +3,8 @@
  * that a guest's own configuration declares. Like a real runner, a simulated runner creates a missing image empty. The
  * real driver also refuses a start if an image has vanished from its host. The simulated driver does not, so that every
  * wrong decision shows.
+ *
+ * The data of a volume lies at its *site*, the guest's own path, from its adoption in place or its guest's start on.
  */
 
 import { droppedVolumeProblem } from '@n3x/core/host/vm/data-places';
@@ -20,6 +22,10 @@ export interface PlacesMachine {
   onEvent(event: PlaceEvent): void;
   /** The content of a volume, as a guest sees it. */
   contentOf(uid: string): number;
+  /** A guest writes to a volume that it was not started with. */
+  write(uid: string): void;
+  /** Whether the data of a volume must leave its site once its guest no longer runs with it. */
+  vacates(uid: string): boolean;
 }
 
 /** Whether the guest of this runner mounts a volume. */
@@ -31,11 +37,20 @@ function volumeAt({ volumes }: Pick<MicroVm, 'volumes'>, path: string): string |
   return volumes?.find(({ declared }) => declared?.path === path)?.uid;
 }
 
+/** The path of the VM `name` at which the data of a volume lies. */
+interface Site {
+  readonly name: string;
+  readonly path: string;
+}
+
 /** The places of guests that are plain files and not volumes. */
 export class SimulatedPlaces {
   readonly #machine: PlacesMachine;
   /** Contents by the name of the VM, and by path. */
   readonly #files = new Map<string, Map<string, number>>();
+
+  /** By the uid of the volume, the oldest first. */
+  readonly #sites = new Map<string, Site>();
 
   constructor(machine: PlacesMachine) {
     this.#machine = machine;
@@ -85,7 +100,13 @@ export class SimulatedPlaces {
    * them. Returns whether it has a place to write to.
    */
   open(vm: MicroVm): boolean {
-    for (const { declared } of vm.volumes ?? []) if (declared) this.#filesOf(vm.name).delete(declared.path);
+    const { name, volumes = [] } = vm;
+    for (const uid of this.#volumesOf(name)) if (!volumes.some((one) => one.uid === uid)) this.leaveSite(uid);
+    for (const { uid, declared } of volumes) {
+      if (declared === undefined) continue;
+      this.#filesOf(name).delete(declared.path);
+      this.#sites.set(uid, { name, path: declared.path });
+    }
     this.#emitEvent('found', vm);
     this.write(vm);
     return dataPathsIn(vm.bootedRunner).length > 0;
@@ -95,9 +116,30 @@ export class SimulatedPlaces {
   write(vm: MicroVm): void {
     for (const path of dataPathsIn(vm.bootedRunner)) {
       const files = this.#filesOf(vm.name);
-      if (volumeAt(vm, path) === undefined) files.set(path, (files.get(path) ?? 0) + 1);
+      if (volumeAt(vm, path) !== undefined) continue;
+      files.set(path, (files.get(path) ?? 0) + 1);
+      for (const uid of this.#volumesOf(vm.name, path)) this.#machine.write(uid);
     }
     this.#emitEvent('written', vm);
+  }
+
+  /** The volumes that have a site in a VM, or at one of its paths. */
+  #volumesOf(name: string, path?: string): string[] {
+    return [...this.#sites].flatMap(([uid, site]) =>
+      site.name === name && site.path === (path ?? site.path) ? uid : [],
+    );
+  }
+
+  /** Takes the data of a volume away from its site if it must go. Otherwise it stays there as a plain file. */
+  leaveSite(uid: string): void {
+    const site = this.#sites.get(uid);
+    if (site === undefined) return;
+    this.#sites.delete(uid);
+    const files = this.#filesOf(site.name);
+    if (this.#machine.vacates(uid)) {
+      this.#machine.onEvent({ type: 'vacated', ...site, volume: uid });
+      files.delete(site.path);
+    } else if (!files.has(site.path)) files.set(site.path, this.#machine.contentOf(uid));
   }
 
   /** Hands a VM back to its user. Its next start has only its files, and no volumes. */
@@ -112,13 +154,15 @@ export class SimulatedPlaces {
     const places = dataPathsIn(vm.bootedRunner).map((path) => {
       const volume = volumeAt(vm, path);
       const content = volume === undefined ? (this.#filesOf(name).get(path) ?? 0) : this.#machine.contentOf(volume);
-      return { path, volume, content, epoch, generation };
+      const adopted = volume === undefined ? this.#volumesOf(name, path).at(-1) : undefined;
+      return { path, volume: volume ?? adopted, isAdopted: adopted !== undefined, content, epoch, generation };
     });
     this.#machine.onEvent({ type, name, places });
   }
 
   /** Removes the directory of a VM. It deletes the paths in `discard`, and sets the others aside. */
   remove(name: string, discard: readonly string[] = []): void {
+    for (const uid of this.#volumesOf(name)) this.leaveSite(uid);
     const files = this.#files.get(name);
     for (const path of files?.keys() ?? []) {
       if (discard.includes(path)) this.#machine.onEvent({ type: 'deleted', name, path });
@@ -130,6 +174,13 @@ export class SimulatedPlaces {
   copyIn(name: string, path: string, volume: string): number | undefined {
     this.#machine.onEvent({ type: 'adopting', name, path, volume });
     return this.#filesOf(name).get(path);
+  }
+
+  /** Makes a file the data of `volume` where it lies, and returns its content. Undefined if it is missing. */
+  adoptInPlace(name: string, path: string, volume: string): number | undefined {
+    const content = this.#filesOf(name).get(path);
+    if (content !== undefined) this.#sites.set(volume, { name, path });
+    return content;
   }
 
   /** Puts the content of a volume at its path. */

@@ -100,6 +100,16 @@ export class SimulatedSnapshots {
     this.#running.clear();
   }
 
+  /** Ends a whole snapshot, because a volume has got its files. */
+  useUp(id: string): void {
+    const snapshot = this.#machine.volumes.visible.snapshots.get(id);
+    if (snapshot?.isWhole !== true) return;
+    Object.assign(snapshot, { isWhole: false, isUsedUp: true, pieces: 0 });
+    snapshot.volumes.clear();
+    this.#machine.happened({ type: 'usedUp', id });
+    this.#report();
+  }
+
   #poll(listener: SnapshotListener): void {
     if (listener !== this.#listener) return;
     this.#report();
@@ -110,7 +120,7 @@ export class SimulatedSnapshots {
     const { snapshots, others } = this.#machine.volumes.visible;
     this.#listener?.observed(
       [...snapshots.values(), ...others.snapshots].map((snapshot) => {
-        const { id, mark, pieces, moment, view } = snapshot;
+        const { id, mark, pieces, moment, view, isUsedUp } = snapshot;
         const isWhole = snapshot.isWhole || isOpenView(snapshot);
         return {
           id,
@@ -119,6 +129,7 @@ export class SimulatedSnapshots {
           copiedBytes: pieces,
           ...(isWhole && moment !== undefined ? { moment } : {}),
           ...(view?.isReleased === false && { isView: true }),
+          ...(isUsedUp && { isUsedUp }),
         };
       }),
     );
@@ -283,7 +294,7 @@ export class SimulatedSnapshots {
       if (fetch.isAborted) return refusal('Cancelled', 'the snapshot is being deleted');
       if (volumes.failure !== undefined) return volumes.failure;
       const found = volumes.visible.snapshots.get(id);
-      const snapshot = found === undefined || found.view !== undefined ? this.#begin(id) : found;
+      const snapshot = found === undefined || (found.view ?? found.isUsedUp) !== undefined ? this.#begin(id) : found;
       if (snapshot.isWhole) return DONE;
       const next = wanted.find(({ uid }) => !snapshot.volumes.has(uid));
       if (next === undefined) return this.#finish(snapshot, 'fetched');

@@ -11,7 +11,7 @@
 
 import { assert } from '@n3x/core/base/assert';
 import type { Random } from '@n3x/core/base/random';
-import { type AttachedVolume, DEFAULT_POOL } from '@n3x/core/model/volume/volume';
+import { type AttachedVolume, DEFAULT_POOL, holdsFiles } from '@n3x/core/model/volume/volume';
 import type { FilledVolume } from '@n3x/core/ports/backups';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type {
@@ -25,6 +25,7 @@ import type {
 import type { NodeId } from '@n3x/core/raft/types';
 import { refusal } from './driver-failures.ts';
 import type { DriverTime, MirrorDevices } from './driver-parts.ts';
+import { BUSY_FOLDER } from './guest-places.ts';
 import type { VolumeEvent } from './observer.ts';
 import {
   BROKEN,
@@ -86,6 +87,12 @@ export class SimulatedVolumes {
   #powerCuts = 0;
   /** Volumes that were removed here. Removing them again has no effect. */
   readonly #removed = new Set<string>();
+  /** Uids of the volumes that are folders. The image of a share becomes one when its guest starts. */
+  readonly #folders = new Set<string>();
+  /** Whether a snapshot of an image is a full copy here. */
+  isCopyPool = false;
+  /** Called when a guest starts with a volume that may have the files of a snapshot. */
+  onUnborrow: (uid: string) => void = () => undefined;
   /** The cluster member whose daemon runs here. */
   tenant: Tenant = NOBODY;
   /** Set on a machine with mirrored pools. They are on the same disk. */
@@ -234,13 +241,16 @@ export class SimulatedVolumes {
    * creates an empty image in place of a missing one. Other code must prevent that case.
    */
   open(volumes: readonly AttachedVolume[], epoch: number): void {
-    for (const { uid, pool, sizeMib, mirror } of volumes) {
+    for (const { uid, pool, sizeMib, fsType, mirror } of volumes) {
       if (mirror !== undefined) continue;
+      if (holdsFiles(fsType)) this.#folders.add(uid);
       const { mark } = this.tenant;
       const disk = this.#mounted;
-      const empty = { mark, uid, pool, epoch, sizeMib, content: 0 };
+      const empty: Image = { mark, uid, pool, epoch, sizeMib, content: 0 };
       const image = disk.imageIn(uid, pool) ?? this.#findForeign(uid, disk.others.images) ?? empty;
       image.epoch = epoch;
+      if (image.isBorrowed === true) this.onUnborrow(uid);
+      image.isBorrowed = false;
       disk.put(image);
       this.poolMoves.opened(uid);
       this.#onData(uid, 'found', image.content);
@@ -254,7 +264,7 @@ export class SimulatedVolumes {
   }
 
   /** The guest writes to its volumes. */
-  write(volumes: readonly AttachedVolume[]): void {
+  write(volumes: readonly Pick<AttachedVolume, 'uid'>[]): void {
     for (const { uid } of volumes) {
       const image = this.#mounted.images.get(uid);
       if (image === undefined) continue;
@@ -317,6 +327,7 @@ export class SimulatedVolumes {
         epoch,
         sizeMib,
         usedBytes: Math.max(0, content),
+        ...(this.#folders.has(uid) && { fsType: 'folder', way: this.isCopyPool ? 'copy' : 'btrfs' }),
         ...(released !== undefined && { released }),
         ...(move !== undefined && { move }),
       })),
@@ -339,6 +350,7 @@ export class SimulatedVolumes {
 
   #perform(incarnation: number, token: number, action: VolumeAction): void {
     const powerCutsAtStart = this.#powerCuts;
+    if ('fsType' in action.volume && action.volume.fsType === 'folder') this.#folders.add(action.volume.uid);
     if (action.type === 'adopt' || action.type === 'release') {
       this.#stepThrough(incarnation, token, this.#transfer(action));
       return;
@@ -375,7 +387,8 @@ export class SimulatedVolumes {
 
   /**
    * The steps of an adoption, which turns a guest's own file into a volume, or of a release, which copies the volume
-   * back to that file. The steps are the copy, recording it, and the answer. The source stays valid.
+   * back to that file. The steps are the copy, recording it, and the answer. The source stays valid. An adoption in
+   * place has no copy.
    */
   *#transfer(action: Transfer): Generator<void, VolumeOutcome> {
     const { uid, pool, sizeMib, declared } = action.volume;
@@ -388,9 +401,11 @@ export class SimulatedVolumes {
       yield;
       image.released = action.transfer;
     } else if (image === undefined) {
-      const content = this.places?.copyIn(action.vm, declared.path, uid);
+      if (declared.path === BUSY_FOLDER && (declared.isShared ?? action.isExclusive) !== true)
+        return refusal('NotAdoptable', `the host uses ${declared.path} too`);
+      const content = this.places?.[action.isInPlace ? 'adoptInPlace' : 'copyIn'](action.vm, declared.path, uid);
       if (content === undefined) return refusal('NotAdoptable', `${action.vm} has no ${declared.path} on this host`);
-      yield;
+      if (action.isInPlace !== true) yield;
       this.#disk.images.set(uid, { mark: this.tenant.mark, uid, pool, epoch: 0, content, sizeMib });
       this.#onData(uid, 'filled', content);
     }
@@ -447,7 +462,8 @@ export class SimulatedVolumes {
     if (this.isFull()) return NO_ROOM;
     const data = action.type === 'create' ? { content: 0, sizeMib } : this.#disk.part(action.from);
     if (data === undefined) return refusal('SnapshotMissing', `the snapshot for volume ${uid} is not here`);
-    this.#disk.images.set(uid, { mark: this.tenant.mark, uid, pool, epoch: 0, ...data });
+    const isBorrowed = action.type === 'restore' && action.mayUseUp === true && this.isCopyPool;
+    this.#disk.images.set(uid, { mark: this.tenant.mark, uid, pool, epoch: 0, ...data, isBorrowed });
     if (action.type === 'restore') this.#onData(uid, 'restored', data.content);
     return { ok: true };
   }
@@ -474,6 +490,7 @@ export class SimulatedVolumes {
         if (image !== undefined && image.pool !== pool) return { ok: true };
         // Removing what this member never had counts as touching an image that another member left.
         if (image === undefined && !copies.has(uid) && !this.#removed.has(uid)) this.#findForeign(uid, others.images);
+        this.places?.leaveSite(uid);
         this.#removed.add(uid);
         images.delete(uid);
         copies.delete(uid);
@@ -498,7 +515,7 @@ export class SimulatedVolumes {
         }
         copies.delete(uid);
         const { epoch, content, sizeMib, move } = copy;
-        this.#disk.put({ mark, uid, pool, epoch, content, sizeMib, move });
+        this.#disk.put({ mark, uid, pool, epoch, content, sizeMib, move, isBorrowed: this.#folders.has(uid) });
         return { ok: true };
       }
     }
