@@ -27,7 +27,7 @@ import type { Sending } from '../copy/range-sender.ts';
 import type { ReadableFolder } from '../pools/readable-folder.ts';
 import { confine } from './confine.ts';
 import type { TreeWork } from './folder-tree.ts';
-import { FILES, FolderTree, isUnsettled, listedIn } from './folder-tree.ts';
+import { FILES, FolderTree, isUnsettled } from './folder-tree.ts';
 import { KEEP_ALL, runTool } from './tools.ts';
 
 /** rsync's remote shell. It connects rsync to the descriptors that n3xd has given it, and ends with the other side, as ssh does. */
@@ -105,7 +105,7 @@ export async function sendFolder({ channel, folder, stamp, pace, check }: Folder
     if (isSent) await pace.take(count, signal);
   };
   const bridge = { signal, payloadBytes: MAX_ANSWER_BYTES, onBytes };
-  const server = ['rsync', '--server', '--sender'] as const;
+  const server = [...(await rsyncCommand()), '--server', '--sender'] as const;
   for (;;) {
     const question = await channel.next();
     if (question === undefined) throw new Error('the reader has disconnected');
@@ -174,15 +174,18 @@ export async function receiveFolder(receiving: FolderReceiving): Promise<Receive
   };
   const pull = async (what: 'index' | 'files', args: readonly string[]): Promise<void> => {
     await link.send(encode('rsync', { what }));
-    const script = 'exec rsync "$@" 3<&0 4>&1 >&2 </dev/null';
+    const script = 'exec "$@" 3<&0 4>&1 >&2 </dev/null';
     const argv = [
       '/bin/sh',
       '-c',
       script,
-      'rsync',
+      'sh',
+      ...(await rsyncCommand()),
       '--ignore-times',
       '--blocking-io',
       '--no-inc-recursive',
+      // Its check of the names that arrive takes `*`, `?` and `[` in the list for patterns. It still refuses `..`.
+      '--trust-sender',
       '-e',
       THROUGH_N3XD,
       ...args,
@@ -195,7 +198,7 @@ export async function receiveFolder(receiving: FolderReceiving): Promise<Receive
   await pull('index', ['source:index', tree.nextIndex]);
   const basis = base === undefined ? [] : [`--copy-dest=${join(base, FILES)}`];
   const changes = await link.during(
-    tree.update((list, files) => pull('files', [...listedIn(list), ...basis, 'source:/', `${files}/`])),
+    tree.update((flags, files) => pull('files', [...flags, ...basis, 'source:/', `${files}/`])),
   );
   await link.send(encode('close', {}));
   decode('closed', await link.next());

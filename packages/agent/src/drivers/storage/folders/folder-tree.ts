@@ -11,7 +11,7 @@
 
 import { dirname, join } from 'node:path';
 import { syncDirectory, writeFileAtomically } from '../../../base/atomic-file.ts';
-import { link, lstat, lutimes, mkdir, rename, rm, stat } from '../../../base/disk.ts';
+import { link, lstat, lutimes, mkdir, rename, rm, stat, writeFile } from '../../../base/disk.ts';
 import { exists, readIfThere, unlessMissing } from '../../../base/files.ts';
 import { readBootId } from '../../../base/process-identity.ts';
 import type { Entry } from './folder-index.ts';
@@ -28,6 +28,7 @@ export const FILES = 'files';
 /** The index in a tree. */
 export const INDEX = 'index';
 const UNSETTLED = 'unsettled';
+const STALL_SECONDS = 300;
 
 /** What all work on a tree needs. */
 export interface TreeWork {
@@ -36,8 +37,8 @@ export interface TreeWork {
   checkRoom(bytes: number): Promise<void>;
 }
 
-/** Writes the paths in the file `list` into the directory `files`. */
-export type Transfer = (list: string, files: string) => Promise<void>;
+/** Runs rsync into the directory `files`. The flags say what it copies. */
+export type Transfer = (flags: readonly string[], files: string) => Promise<void>;
 
 /** A folder on this host, to bring a tree up to date with. */
 export interface LocalFolder {
@@ -55,13 +56,20 @@ export async function isSettled(directory: string): Promise<boolean> {
   return (await exists(join(directory, INDEX))) && !(await exists(join(directory, UNSETTLED)));
 }
 
+/** Deletes a tree. What an interruption leaves has no index, so nobody takes it for whole. */
+export async function deleteTree(directory: string): Promise<void> {
+  await rm(join(directory, INDEX), { force: true });
+  await unlessMissing(syncDirectory(directory));
+  await removeTree(directory);
+}
+
 /** Whether the update of a tree was interrupted. */
 export function isUnsettled(directory: string): Promise<boolean> {
   return exists(join(directory, UNSETTLED));
 }
 
 /** The flags with which rsync copies the paths in a file. */
-export function listedIn(list: string): string[] {
+function listedIn(list: string): string[] {
   return [...KEEP_ALL, '--from0', `--files-from=${list}`];
 }
 
@@ -100,8 +108,13 @@ export class FolderTree {
     await mkdir(tree.files, { recursive: true, mode: 0o700 });
     const marker = join(directory, UNSETTLED);
     const boot = await readIfThere(marker);
-    // After a power cut, whatever was written since the marker may be lost.
-    if (boot !== undefined) await tree.check(boot === (await readBootId()) ? undefined : (await stat(marker)).mtimeMs);
+    const isSameBoot = boot === (await readBootId());
+    // After a power cut, whatever was written since the marker may be lost. So it keeps its time until that is durable.
+    if (boot !== undefined) await tree.check(isSameBoot ? undefined : (await stat(marker)).mtimeMs);
+    // A removal begins with the index, and may have been interrupted.
+    else if (!(await exists(tree.index))) await tree.check();
+    if (isSameBoot) return tree;
+    if (boot !== undefined) await syncFileSystem(directory);
     await writeFileAtomically(marker, await readBootId(), 0o600);
     return tree;
   }
@@ -129,7 +142,12 @@ export class FolderTree {
     // Until it is patched, a file must not look like its new line.
     for await (const path of linesOf(this.#lists.large)) await unlessMissing(lutimes(below(this.files, path), 0, 0));
     await rename(this.nextIndex, this.index);
-    if (changes.changed > 0) await transfer(this.#lists.changed, this.files);
+    // With each path, rsync also copies the attributes of the directories above it.
+    if (changes.changed > 0) await transfer(listedIn(this.#lists.changed), this.files);
+    else if (changes.isRootChanged) {
+      await writeFile(this.#lists.changed, '.\0');
+      await transfer([...listedIn(this.#lists.changed), '--exclude=*'], this.files);
+    }
     return changes;
   }
 
@@ -140,8 +158,8 @@ export class FolderTree {
     await link(join(other, INDEX), this.nextIndex);
     const files = join(other, FILES);
     const linking = new FolderTree(this.#directory, { signal, checkRoom: async () => undefined });
-    await linking.update(async (list) => {
-      await runTool(['rsync', ...listedIn(list), `--link-dest=${files}`, `${files}/`, `${this.files}/`], { signal });
+    await linking.update(async (flags) => {
+      await runTool([...(await rsyncCommand()), ...flags, `--link-dest=${files}`, `${files}/`, `${this.files}/`], { signal });
     });
     // A rename between two names of one file leaves both.
     await rm(this.nextIndex, { force: true });
@@ -153,13 +171,15 @@ export class FolderTree {
     await writeIndex(path, this.nextIndex, { signal, isLive, atMs });
     const mayPatch: MayPatch = async (file, isThere) =>
       isThere ? (await unlessMissing(lstat(below(this.files, file))))?.nlink === 1 : clones;
-    const changes = await this.update(async (list) => {
+    const changes = await this.update(async (flags) => {
       for await (const file of linesOf(this.#lists.large)) {
         if (clones) await mkdir(below(this.files, dirname(file)), { recursive: true, mode: 0o700 });
         await patchFile(below(path, file), below(this.files, file), clones, signal);
       }
       // Only the patched files are there, and they need only their attributes.
-      await runTool(['rsync', ...listedIn(list), '--size-only', `${path}/`, `${this.files}/`], { signal, isLive });
+      // rsync would wait for ever at a file that the guest has just replaced by a FIFO.
+      const limit = isLive ? [`--timeout=${STALL_SECONDS}`] : [];
+      await runTool([...(await rsyncCommand()), ...flags, ...limit, '--size-only', `${path}/`, `${this.files}/`], { signal, isLive });
     }, mayPatch);
     if (isLive && changes.changed > 0) await this.#flagMissed();
     return changes;

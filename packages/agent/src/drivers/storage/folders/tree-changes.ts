@@ -24,6 +24,8 @@ export interface Changes {
   readonly removed: number;
   readonly changed: number;
   readonly large: number;
+  /** The folder itself is in no list, because rsync would take `.` for all its entries too. */
+  readonly isRootChanged: boolean;
   /** The space that the changed files take, without what the large ones have already. */
   readonly newBytes: number;
 }
@@ -41,6 +43,7 @@ class Planner {
   /** The deleted directories that may still have entries to come. Each is a prefix of the next. */
   readonly #removedAbove: string[] = [];
   newBytes = 0;
+  isRootChanged = false;
 
   constructor(
     lists: Record<keyof ChangeFiles, LineWriter>,
@@ -59,6 +62,10 @@ class Planner {
     const old = before === undefined || isGone ? undefined : parseEntry(before);
     if (after === undefined) return void this.#remove(old);
     const next = parseEntry(after);
+    if (next.path === '.') {
+      this.isRootChanged = true;
+      return;
+    }
     this.#lists.changed.add(next.path);
     this.#lists.expected.add(after);
     if (next.type !== 'd' && next.links > 1 && this.linked.size < LINKED_MAX) this.linked.add(next.inode);
@@ -124,6 +131,7 @@ export async function planChanges(
     removed: lists.removed.count,
     changed: lists.changed.count,
     large: lists.large.count,
+    isRootChanged: planner.isRootChanged,
     newBytes: planner.newBytes,
   };
 }

@@ -144,6 +144,8 @@ export class FolderCapture implements AsyncDisposable {
       const copy = await this.#openTree(sourceOf(snapshot));
       await copy.tree.follow({ ...copy, isLive: false, atMs });
     }
+    // A power cut could otherwise take back writes to the folder, and leave the change times that its index has.
+    if (snapshot === undefined && this.#volume.files !== undefined) await syncFileSystem(this.#volume.files);
     await this.#copy?.tree.settle();
     const clones = this.#copy?.clones === true;
     await this.#held.disposeAsync();

@@ -47,7 +47,9 @@ async function restoreFolder(
 
 /** Performs a `restore`, unless the volume exists. Rejects with a `DriverFailure` or a system error. */
 export async function restoreVolume(store: VolumeStore, snapshots: SnapshotStore, action: Restore): Promise<void> {
-  const { volume, from, mayUseUp } = action;
+  const { from, mayUseUp } = action;
+  // If the part of a folder is an image, it is a share of release 0.5.0. Its next start unpacks it.
+  const volume = action.volume.fsType === 'folder' ? { ...action.volume, fsType: 'share' as const } : action.volume;
   const find = async () => {
     const part = await snapshots.part(from);
     if (part !== undefined) return part;

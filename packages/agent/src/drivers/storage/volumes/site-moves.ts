@@ -60,7 +60,7 @@ export async function copyDurably(from: string, to: string): Promise<void> {
 /** Moves the entries of a directory, except one, into another on the same file system. */
 async function moveEntries(from: string, to: string, except?: string): Promise<void> {
   await using tree = await openTree(from);
-  for await (const entry of tree.children()) if (entry.path !== except) await entry.moveInto(to);
+  for await (const entry of tree.children()) if (entry.path !== except && !(entry.name === ZFS_CONTROL && (await mountOf(from))?.type === 'zfs')) await entry.moveInto(to);
   for (const directory of [to, from]) await syncDirectory(directory);
 }
 
@@ -115,43 +115,43 @@ export async function toPool(volume: Sited, site: Site): Promise<void> {
 async function finishPlacing(volume: Sited, site: Site): Promise<Site> {
   const { path, stash } = site;
   const data = stashedPath(site);
-  const before = await unlessMissing(lstat(data, { bigint: true }));
-  if (before !== undefined && isInside(site)) {
+  const isStashed = await exists(data);
+  if (isStashed && isInside(site)) {
     await moveEntries(data, path);
     await copyAttributes(data, path);
+    await syncDirectory(path);
     await rmdir(data);
-  } else if (before !== undefined) {
+  } else if (isStashed) {
     await unlessMissing(rmdir(path));
     await rename(data, path);
   }
   await unlessMissing(rmdir(stash));
-  if (before !== undefined && isInside(site)) await setModified(path, before.mtimeNs);
+  if (isInside(site)) await setModified(path, site);
   await syncDirectory(dirname(stash));
   await linkImage(volume, path);
   return await writeSite(volume.directory, { ...site, state: 'placed', identity: identityOf(await lstat(path)) });
 }
 
-async function setModified(path: string, ns: bigint): Promise<void> {
-  await runTool([
-    'touch',
-    '-m',
-    '-d',
-    `@${ns / 1_000_000_000n}.${String(ns % 1_000_000_000n).padStart(9, '0')}`,
-    '--',
-    path,
-  ]);
+async function modifiedAt(path: string): Promise<string | undefined> {
+  return (await unlessMissing(lstat(path, { bigint: true })))?.mtimeNs.toString();
+}
+
+async function setModified(path: string, { mtimeNs }: Site): Promise<void> {
+  if (mtimeNs === undefined) return;
+  const seconds = mtimeNs.replace(/\d+/, (digits) => digits.padStart(10, '0').replace(/\d{9}$/, '.$&'));
+  await runTool(['touch', '-m', '-d', `@${seconds}`, '--', path]);
+  await syncDirectory(path);
 }
 
 async function finishParking(volume: Sited, site: Site): Promise<Site> {
   const { path, stash } = site;
   const data = stashedPath(site);
-  const before = await unlessMissing(lstat(path, { bigint: true }));
   await unlessCode(mkdir(stash, 0o700), 'EEXIST');
   if (isInside(site)) {
     await unlessCode(mkdir(data), 'EEXIST');
     await copyAttributes(path, data);
     await moveEntries(path, data, stash);
-    if (before !== undefined) await setModified(data, before.mtimeNs);
+    await setModified(data, site);
   } else if (!(await exists(data))) await rename(path, data);
   for (const directory of [stash, dirname(stash)]) await syncDirectory(directory);
   await linkImage(volume, data);
@@ -179,10 +179,18 @@ export async function requireMounted(path: string): Promise<void> {
 
 /** Rejects if a file system is mounted in a folder. No copy would have its files. */
 export async function refuseMountsIn(path: string): Promise<void> {
-  const inner = (await mountPointsIn(path)).find((point) => point !== path);
+  const inner = (await mountPointsIn(path)).find((point) => point !== path && !isBelow(point, join(path, ZFS_CONTROL)));
   if (inner === undefined) return;
   const message = `${inner} is a mount point in the folder ${path}, and no copy would have its files: unmount it, and give the guest a second share for it`;
   throw new DriverFailure('Unsupported', message, false);
+}
+
+/** Clears the pool of files that are not those at the site of a folder. They would count as its data once it is parked. */
+export async function clearPooled({ directory, name, pool }: Sited, path: string): Promise<void> {
+  const files = pooledPath(directory, true);
+  if (!(await isVacant(files))) await setAsideInPlace(files, name, pool, pool, basename(path));
+  await removeTree(dirname(files));
+  await syncDirectory(directory);
 }
 
 /** Takes the data of a placed volume away from its path. Missing data stays missing. It needs no room in the pool. */
@@ -190,9 +198,11 @@ export async function stashData(volume: Sited): Promise<Site | undefined> {
   let site = await settleSite(volume);
   if (site?.state === 'placed' && (await locate(volume.directory, site, volume.isFolder)) !== undefined) {
     await refuseMountsIn(site.path);
+    if (volume.isFolder) await clearPooled(volume, site.path);
     // The path may have become a dataset or a subvolume since.
     const { stash } = await newSite(site.path, 'parking');
-    site = await finishParking(volume, await writeSite(volume.directory, { ...site, stash, state: 'parking' }));
+    const parking = { ...site, stash, state: 'parking', mtimeNs: await modifiedAt(site.path) } as const;
+    site = await finishParking(volume, await writeSite(volume.directory, parking));
   }
   return site;
 }
@@ -236,7 +246,8 @@ export async function place(volume: Sited, path: string, marks: Pick<Site, 'isIn
   if (before !== undefined && !keepsStash) await toPool(volume, before);
   const site = await writeSite(volume.directory, keepsStash ? { ...next, stash: before.stash } : next);
   await toStash(volume, site);
-  await finishPlacing(volume, await writeSite(volume.directory, { ...site, state: 'placing' }));
+  const mtimeNs = await modifiedAt(stashedPath(site));
+  await finishPlacing(volume, await writeSite(volume.directory, { ...site, state: 'placing', mtimeNs }));
 }
 
 /**

@@ -35,6 +35,8 @@ const siteSchema = z.object({
   stash: z.string(),
   /** While it is `placing` or `parking`, the data may be split. Whoever needs it finishes that move first. */
   state: z.enum(['placing', 'placed', 'parking', 'parked']),
+  /** During such a move: the folder's modification time in ns, which a move of its entries changes. */
+  mtimeNs: z.string().optional(),
   /** Tells the file or directory that was placed from a later one at its path. */
   identity: z.string().optional(),
   /** Set if the path is in the VM's directory, which goes when the VM leaves. */

@@ -16,6 +16,7 @@ import { type Sending, sendRanges } from '../copy/range-sender.ts';
 import { indexTo } from '../folders/folder-index.ts';
 import { sendFolder } from '../folders/folder-stream.ts';
 import { INDEX } from '../folders/folder-tree.ts';
+import { syncFileSystem } from '../folders/tools.ts';
 import type { ReadableFolder } from '../pools/readable-folder.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import { siteFingerprint } from './site.ts';
@@ -70,7 +71,11 @@ async function readable({ directory, driver, fsType, files: path }: FoundVolume)
   const fingerprint = await siteFingerprint(directory);
   const folder: ReadableFolder = {
     source: async () => ({ path }),
-    index: (files, signal) => indexTo(join(directory, INDEX), files, { signal }),
+    async index(files, signal) {
+      // The target keeps the files whose lines are unchanged, also after a power cut here.
+      await syncFileSystem(path);
+      return await indexTo(join(directory, INDEX), files, { signal });
+    },
     async confirm() {
       if (fingerprint !== (await siteFingerprint(directory)))
         throw new Refusal('its folder has moved since the copy began', true);
