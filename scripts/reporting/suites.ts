@@ -40,6 +40,7 @@ const FOLDERS: Readonly<Record<string, readonly [Suite, Weight]>> = {
   'tests/bench': ['gate', 'light'],
   'tests/compatibility': ['gate', 'heavy'],
   'tests/compatibility/system': ['system', 'heavy'],
+  'tests/compliance/folders/gate.test.ts': ['gate', 'heavy'],
   'tests/e2e': ['system', 'heavy'],
   'tests/e2e/disk-faults': ['acceptance', 'heavy'],
   'tests/e2e/gate': ['gate', 'heavy'],

@@ -15,6 +15,8 @@ const MIB = 1_048_576;
 const BLOCK = 4_096;
 const SIZE = 48 * MIB;
 const DAY_MS = 86_400_000;
+/** Otherwise the kernel writes the tables of a new ext4 in the background. */
+const QUIET = 'lazy_itable_init=0,lazy_journal_init=0';
 
 t.setTimeout(20 * 60_000);
 const disks = {
@@ -26,9 +28,9 @@ t.teardown(() => Promise.all(Object.values(disks).map((disk) => disk.remove())))
 for (const { path } of Object.values(disks)) await chmod(dirname(path), 0o755);
 
 /** Hosts whose volumes have a hole after each block, and so thousands of extents. */
-async function aged(t: Test, type: keyof typeof disks): Promise<ViewHosts> {
+async function aged(t: Test, type: keyof typeof disks, to: keyof typeof disks = type): Promise<ViewHosts> {
   const { path } = disks[type];
-  const hosts = await ViewHosts.create(t, path, type === 'ext4' ? disks.xfs.path : path, SIZE / MIB);
+  const hosts = await ViewHosts.create(t, path, disks[to].path, SIZE / MIB);
   const script =
     'open(F, "+<", $ARGV[0]); for (0 .. 4999) { sysseek(F, $_ * 8192, 0); syswrite(F, pack("N", $_ + 1) x 1024) }';
   for (const at of [0, 1]) await tool('sh', '-ec', `perl -e '${script}' "$0"; sync "$0"`, hosts.image(at));
@@ -126,6 +128,30 @@ await t.test('a replica is a layer, which goes into the file of its base', async
   t.ok(await has(hosts.target, 's2', second), 'a base that is still needed keeps its data');
 });
 
+await t.test('on ext4, the replica of one changed block writes under 1 MiB', async (t) => {
+  const from = await loopDisk('ext4', 400, '-b', '4096');
+  const to = await loopDisk('ext4', 400, '-b', '4096', '-E', QUIET);
+  t.teardown(() => Promise.all([from.remove(), to.remove()]));
+  await chmod(dirname(from.path), 0o755);
+  const hosts = await ViewHosts.create(t, from.path, to.path, SIZE / MIB);
+  const guest = await hosts.start();
+  for (const drive of [0, 1]) await guest.write(drive, 0, SIZE, 7);
+  await hosts.round('s1');
+  /** The bytes that the target's disk has been given, with its journal. */
+  const written = async () => {
+    const script = 'sync -f "$0"; cat "/sys/dev/block/$(stat -c %Hd:%Ld "$0")/stat"';
+    return Number((await tool('sh', '-ec', script, to.path)).trim().split(/\s+/)[6]) * 512;
+  };
+  for (const round of [2, 3, 4]) {
+    await guest.write(0, round * MIB, BLOCK, round);
+    const before = await written();
+    t.has(await hosts.round(`s${round}`, `s${round - 1}`), { way: 'changes', sentBytes: BLOCK });
+    const bytes = (await written()) - before;
+    t.ok(bytes < MIB, `${bytes} bytes`);
+  }
+  t.ok(await has(hosts.target, 's4', await hosts.contents()));
+});
+
 await t.test('a lost record leads to a comparison, and a reflink from before a start spares it', async (t) => {
   const hosts = await aged(t, 'xfs');
   let guest = await hosts.start();
@@ -186,7 +212,7 @@ await t.test('rounds compare a slice each, and find a rotten block within a week
 });
 
 await t.test('a view gives way to a growth, and to a pool that loses its reserve', async (t) => {
-  const hosts = await aged(t, 'ext4');
+  const hosts = await aged(t, 'ext4', 'xfs');
   const guest = await hosts.start();
   await hosts.take('s1');
   await truncate(hosts.image(0), SIZE + MIB);
@@ -204,7 +230,7 @@ await t.test('a view gives way to a growth, and to a pool that loses its reserve
 });
 
 await t.test('a view whose job somebody has ended makes no replica, although it can be read', async (t) => {
-  const hosts = await aged(t, 'ext4');
+  const hosts = await aged(t, 'ext4', 'xfs');
   const guest = await hosts.start();
   await hosts.take('s1');
   const jobs = (await guest.ask('query-jobs')) as { id: string }[];
@@ -217,7 +243,7 @@ await t.test('a view whose job somebody has ended makes no replica, although it 
 });
 
 await t.test('on ext4, the view of a stopped VM is its file, until that changes', async (t) => {
-  const hosts = await aged(t, 'ext4');
+  const hosts = await aged(t, 'ext4', 'xfs');
   await hosts.take('s1');
   t.ok(await has(hosts.source, 's1', await hosts.contents()));
   await hosts.source.must({ type: 'release', id: 's1' });
@@ -232,7 +258,7 @@ await t.test('on ext4, the view of a stopped VM is its file, until that changes'
 });
 
 await t.test('on ext4, a stopped VM needs no room for its backup', async (t) => {
-  const hosts = await aged(t, 'ext4');
+  const hosts = await aged(t, 'ext4', 'xfs');
   const { bavail, bsize } = await statfs(hosts.paths[0]);
   await tool('fallocate', '-l', String(bavail * bsize - 8 * MIB), join(hosts.paths[0], 'filler'));
   await hosts.take('s1');
@@ -252,7 +278,7 @@ const ROUND = fc.record({
   fault: fc.constantFrom('none', 'none', 'guest before', 'guest during', 'stopped', 'n3xd', 'cut', 'base stays'),
 });
 
-for (const type of ['xfs', 'btrfs'] as const) {
+for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
   await t.test(`${type}: each replica equals its source, whatever crashes`, async (t) => {
     const hosts = await aged(t, type);
     await hosts.start();
@@ -293,7 +319,7 @@ for (const type of ['xfs', 'btrfs'] as const) {
 }
 
 await t.test('QEMU survives views that begin and end in any order while writes are in flight', async (t) => {
-  const hosts = await aged(t, 'ext4');
+  const hosts = await aged(t, 'ext4', 'xfs');
   const guest = await hosts.start();
   const burst = async () => {
     for (let at = 0; at < 8; at++) await io(guest, at % 2, `aio_write -q -P 7 ${at * 4 * MIB} ${8 * MIB}`);

@@ -2,7 +2,8 @@
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
 import t, { type Test } from 'tap';
 import { changePlacesRecord } from '../microvm/places-file.ts';
-import { DataHost, IMAGE, MARKER, SHARE, wiki } from '../storage/declared/test-host.ts';
+import { DataHost, MARKER } from '../storage/declared/test-host.ts';
+import { IMAGE, SHARE, wiki } from '../storage/declared/test-wiki.ts';
 import { installPlaces, noteCreatedImages, preparePlaces } from './data-places.ts';
 
 const VAR: DataPlace = { type: 'image', path: 'var.img', mountPoint: '/var' };

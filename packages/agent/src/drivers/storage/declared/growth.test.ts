@@ -6,7 +6,8 @@ import { Layout } from '../../microvm/layout.ts';
 import { changePlacesRecord, readPlacesRecord } from '../../microvm/places-file.ts';
 import { LoopStore } from '../pools/blocks/test-loop-store.ts';
 import { growImages } from './growth.ts';
-import { DataHost, IMAGE, wiki } from './test-host.ts';
+import { DataHost } from './test-host.ts';
+import { IMAGE, wiki } from './test-wiki.ts';
 
 t.setTimeout(600_000);
 

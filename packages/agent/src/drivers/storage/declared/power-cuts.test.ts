@@ -1,17 +1,18 @@
-/** The power fails at each step of taking over and giving back, on file systems that then lose what was not flushed. */
+/** The power fails at each step of each move of a guest's data, on file systems that then lose what was not flushed. */
 import { execFileSync } from 'node:child_process';
 import { promises as fs, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import t, { type Test } from 'tap';
 import { toolEnvironment } from '../../../base/exec.ts';
-import { DataHost, type Disks, IMAGE, SHARE } from './test-host.ts';
+import { DataHost, type Disks } from './test-host.ts';
+import { IMAGE, SHARE } from './test-wiki.ts';
 
 t.setTimeout(1_800_000);
 
-const BOTH = [IMAGE, SHARE];
 /** A step is a change of a directory by n3xd, or the start of one of these programs. */
 const CALLS = ['link', 'mkdir', 'rename', 'rmdir', 'symlink', 'unlink'] as const;
-const PROGRAMS = ['cp', 'e2fsck', 'mkfs.ext4', 'mount', 'sync', 'umount'];
+const PROGRAMS = ['cp', 'rm', 'rsync', 'sync', 'touch'];
 
 /** Counts the steps down in a file, and cuts the power before the step at which that reaches 0. */
 class Countdown {
@@ -53,28 +54,43 @@ class Countdown {
 
 type Action = (host: DataHost) => Promise<void>;
 
-const adopt: Action[] = BOTH.map((volume) => (host) => host.adopt(volume));
-const release: Action[] = BOTH.map((volume) => (host) => host.release(volume));
-const removeVolumes: Action[] = BOTH.map((volume) => (host) => host.store.remove(volume));
-const startWithVolumes: Action = (host) => host.start(BOTH);
-const startWithFiles: Action = (host) => host.start([]);
+/** Where the guest has its image and its folder. */
+interface Placing {
+  readonly disks: Disks;
+  readonly keepsJournal: boolean;
+  readonly isOutside?: true;
+  /** A script that makes the empty folder `persist` something that cannot be renamed, and one that does so after a boot. */
+  readonly make?: string;
+  readonly mount?: string;
+}
+
+const BIND = 'mount --bind ../bound persist';
+const PLACINGS: Readonly<Record<string, Placing>> = {
+  'on ext4': { disks: { vms: 'ext4' }, keepsJournal: false },
+  'on XFS, with a pool on ext4': { disks: { vms: 'xfs', pool: 'ext4' }, keepsJournal: true },
+  'outside on ext4, with a pool on XFS': { disks: { vms: 'ext4', pool: 'xfs' }, keepsJournal: false, isOutside: true },
+  'in a subvolume': {
+    disks: { vms: 'btrfs' },
+    keepsJournal: false,
+    isOutside: true,
+    make: 'btrfs -q subvolume create persist',
+  },
+  'at a mount point': {
+    disks: { vms: 'ext4' },
+    keepsJournal: true,
+    isOutside: true,
+    make: `rm -rf ../bound; mkdir ../bound persist; ${BIND}`,
+    mount: `cd vms/persist; ${BIND}`,
+  },
+};
 
 async function perform(host: DataHost, actions: readonly Action[]): Promise<void> {
   for (const action of actions) await action(host);
 }
 
-/** The guest runs on its volumes, and changes both. Returns the data that it leaves. */
-async function runOnVolumes(host: DataHost): Promise<string> {
-  await perform(host, [...adopt, startWithVolumes]);
-  host.sh('echo newer | dd of=var.img conv=notrunc,fsync status=none; echo newer >persist/db/log');
-  const data = host.data();
-  await host.stop();
-  return data;
-}
-
 interface Case {
-  /** Returns the guest's data. */
-  readonly prepare: (host: DataHost) => Promise<string>;
+  /** What the host does before the power may fail. The guest then changes its data, unless this is empty. */
+  readonly prepare: readonly Action[];
   /** What the host does until the log has the end of the transfer, and what it does then. */
   readonly transfer: readonly Action[];
   readonly afterwards: readonly Action[];
@@ -82,20 +98,47 @@ interface Case {
   readonly giveUp: readonly Action[];
 }
 
-const CASES: Readonly<Record<string, Case>> = {
-  'taking over': {
-    prepare: async (host) => host.data(),
-    transfer: adopt,
-    afterwards: [startWithVolumes],
-    giveUp: [...removeVolumes, startWithFiles],
-  },
-  'giving back': {
-    prepare: runOnVolumes,
-    transfer: release,
-    afterwards: [...removeVolumes, startWithFiles],
-    giveUp: [startWithVolumes],
-  },
-};
+function casesOf(volumes: readonly AttachedVolume[]): Readonly<Record<string, Case>> {
+  const each = (act: (host: DataHost, volume: AttachedVolume) => Promise<void>): Action[] =>
+    volumes.map((volume) => (host) => act(host, volume));
+  const adopt = each((host, volume) => host.adopt(volume));
+  const remove = each((host, volume) => host.store.remove(volume));
+  // The cluster has never counted these as created, so their data stays at its path.
+  const forget = each(async (host, volume) => {
+    host.store.vacates = () => false;
+    await host.store.remove(volume).finally(() => Reflect.deleteProperty(host.store, 'vacates'));
+  });
+  const start: Action = (host) => host.start(volumes);
+  const startWithFiles: Action = (host) => host.start([]);
+  const running = [...adopt, start];
+  return {
+    'taking over': { prepare: [], transfer: adopt, afterwards: [start], giveUp: [...forget, startWithFiles] },
+    'giving back': {
+      prepare: running,
+      transfer: each((host, volume) => host.release(volume)),
+      afterwards: [...remove, startWithFiles],
+      giveUp: [start],
+    },
+    'leaving and returning': {
+      prepare: running,
+      transfer: [(host) => host.leave()],
+      afterwards: [start],
+      giveUp: [start],
+    },
+  };
+}
+
+/** Makes the VM anew, and returns the data that its guest leaves. */
+async function prepare(host: DataHost, { isOutside, make }: Placing, actions: readonly Action[]): Promise<string> {
+  await host.reset();
+  const at = isOutside ? host.outside : host.directory;
+  if (isOutside) host.moveOutside();
+  if (make !== undefined) host.sh(`mv persist old; ${make}; cp -aT old persist; rm -r old; sync -f .`, at);
+  await perform(host, actions);
+  if (actions.length > 0)
+    host.sh('echo newer | dd of=var.img conv=notrunc,fsync status=none; echo newer >persist/db/log; sync -f .', at);
+  return host.data(at);
+}
 
 /** Performs actions until the power fails. Returns those that had not succeeded by then. */
 async function untilCut(host: DataHost, countdown: Countdown, actions: readonly Action[]): Promise<Action[]> {
@@ -108,39 +151,34 @@ async function untilCut(host: DataHost, countdown: Countdown, actions: readonly 
   return [];
 }
 
-const HOSTS: readonly (Disks & { keepsJournal: boolean })[] = [
-  { vms: 'ext4', keepsJournal: false },
-  { vms: 'xfs', pool: 'ext4', keepsJournal: true },
-  { vms: 'ext4', pool: 'xfs', keepsJournal: false },
-];
-
-for (const { keepsJournal, ...disks } of HOSTS) {
-  for (const [name, { prepare, transfer, afterwards, giveUp }] of Object.entries(CASES)) {
-    await t.test(`${name} on ${Object.values(disks).join(' and ')}`, async (t) => {
-      const host = await DataHost.create(t, disks);
-      const countdown = new Countdown(t, host, keepsJournal);
+for (const [where, placing] of Object.entries(PLACINGS)) {
+  await t.test(where, async (t) => {
+    const host = await DataHost.create(t, placing.disks);
+    const countdown = new Countdown(t, host, placing.keepsJournal);
+    const found = () => host.data(placing.isOutside ? host.outside : host.directory);
+    for (const [name, one] of Object.entries(casesOf(placing.isOutside ? host.outsideVolumes : [IMAGE, SHARE]))) {
+      const { transfer, afterwards, giveUp } = one;
       let step = 0;
       for (let isLast = false; !isLast;) {
         step += 1;
-        await host.reset();
-        const data = await prepare(host);
+        const data = await prepare(host, placing, one.prepare);
         countdown.set(step);
         const open = await untilCut(host, countdown, [...transfer, ...afterwards]);
         isLast = open.length === 0;
         if (isLast) countdown.cut();
         countdown.set(-1);
-        await host.boot();
+        await host.boot(placing.mount);
         // Every second transfer that was cut off is given up first, and then asked for again.
         if (open.length > afterwards.length && step % 2 === 0) {
           await perform(host, giveUp);
-          t.equal(host.data(), data, `step ${step}: the old form is whole`);
+          t.equal(found(), data, `${name}, step ${step}: the old form is whole`);
           await host.stop();
           host.transfer += 1;
           await perform(host, [...transfer, ...afterwards]);
         } else await perform(host, isLast ? afterwards.slice(-1) : open);
-        t.equal(host.data(), data, `step ${step}: the new form is whole`);
+        t.equal(found(), data, `${name}, step ${step}: the new form is whole`);
       }
-      t.ok(step > 15, `${step} steps`);
-    });
-  }
+      t.ok(step > 10, `${name} has ${step} steps`);
+    }
+  });
 }

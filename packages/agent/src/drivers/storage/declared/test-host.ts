@@ -1,20 +1,21 @@
 /** For tests: a host whose VM `wiki` has an image and a share, on real file systems that can lose their power. Needs root. */
 
-import { execFileSync } from 'node:child_process';
+import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { vmSpecSchema } from '@n3x/core/model/vm/vm';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import type { AttachedVolume } from '@n3x/core/model/volume/volume';
-import type { DriverVm } from '@n3x/core/ports/driver';
 import type { Test } from 'tap';
-import { exec, toolEnvironment } from '../../../base/exec.ts';
+import { toolEnvironment } from '../../../base/exec.ts';
 import { mountPointsIn } from '../../../base/mounts.ts';
 import { scratch } from '../../../base/test-scratch.ts';
-import { Layout } from '../../microvm/layout.ts';
 import type { Marker } from '../../microvm/marker.ts';
-import { VolumeStore } from '../volumes/volume-store.ts';
-import type { DeclaredHost } from './attach.ts';
-import { afterStop, attachDeclared } from './attach.ts';
+import { describeFolder } from '../folders/test-describe.ts';
+import type { VolumeStore } from '../volumes/volume-store.ts';
+import { afterStop, detachDeclared } from './attach.ts';
+import { HostDrivers } from './test-drivers.ts';
+import { IMAGE, SHARE, type WikiVolume, wiki } from './test-wiki.ts';
 import { adoptPlace, releasePlace } from './transfer.ts';
 
 /** The marker of `wiki`. */
@@ -27,55 +28,25 @@ export const MARKER: Marker = {
   volumes: [],
   run: null,
 };
-const VOLUME = { pool: 'default', writer: 0 };
-/** The volume for `var.img`. */
-export const IMAGE: AttachedVolume = {
-  ...VOLUME,
-  uid: 'v5-0',
-  name: 'var',
-  sizeMib: 2,
-  fsType: 'ext4',
-  declared: { path: 'var.img' },
-};
-/** The volume for `persist`. */
-export const SHARE: AttachedVolume = {
-  ...VOLUME,
-  uid: 'v5-1',
-  name: 'persist',
-  sizeMib: 32,
-  fsType: 'folder',
-  declared: { path: 'persist' },
-};
 
 const FILL = `head -c 2M /dev/urandom >var.img
   mkdir -p persist/db/empty; cd persist
   head -c 300K /dev/urandom >db/table; ln db/table second-name; ln -s db/table link; truncate -s 1M sparse
   mkfifo pipe; mknod null c 1 3; echo '#!/bin/sh' >tool
-  chown -R 71:72 db; chown 73:74 .; chmod 750 .; chmod 2770 db; chmod 4755 tool`;
-/** Prints everything that the guest can see of its data. */
-const DESCRIBE = `sha256sum <var.img; cd persist
-  find . ! -type d -printf '%p %y %m %U:%G %n %s %T@ %l\\n' -o -printf '%p %m %U:%G\\n' | LC_ALL=C sort
-  find . -type f | LC_ALL=C sort | xargs sha256sum`;
-
-/** The VM with these volumes, as the cluster passes it to its host. */
-export function wiki(volumes: readonly AttachedVolume[] = [], more: Partial<DriverVm> = {}): DriverVm {
-  const spec = vmSpecSchema.parse({ source: { kind: 'flake', ref: 'github:acme/vms', attribute: 'wiki' } });
-  const allocation = { cid: 3, macs: [], interfaceNames: [], hostPorts: [], machineId: '0'.repeat(32) };
-  const vm = { name: 'wiki', uid: 'u', epoch: 1, generation: 1, spec, allocation, fenced: false, rebuilds: 0 };
-  return { ...vm, volumes: [...volumes], ...more };
-}
+  chown -R 71:72 db; chown 73:74 .; chmod 750 .; chmod 2770 db; chmod 4755 tool
+  setfattr -n user.note -v kept . db/table; setfacl -m u:75:rx -m d:u:75:rx db`;
 
 /** The file systems of a host. Without `pool`, the pool is on the first one. */
 export interface Disks {
   readonly vms: 'ext4' | 'xfs' | 'btrfs';
-  readonly pool?: 'ext4' | 'xfs';
+  readonly pool?: 'ext4' | 'xfs' | 'btrfs';
 }
 
 /** The host. Each method that is named after an action does what n3xd does for it. */
 export class DataHost {
   readonly root: string;
   readonly #mountPoints: readonly string[];
-  host!: DeclaredHost;
+  host!: HostDrivers;
   store!: VolumeStore;
   /** The Raft index of the current transfer. */
   transfer = 9;
@@ -88,7 +59,10 @@ export class DataHost {
   static async create(t: Test, disks: Disks): Promise<DataHost> {
     const root = await scratch(t);
     const host = new DataHost(root, Object.keys(disks));
-    t.teardown(() => host.#unmount(root));
+    t.teardown(async () => {
+      await host.host.close();
+      await host.#unmount(root);
+    });
     for (const [name, type] of Object.entries(disks))
       host.sh(`truncate -s 320M ${name}.disk; mkfs.${type} -q ${name}.disk`, root);
     host.#mount();
@@ -104,28 +78,52 @@ export class DataHost {
     return join(this.root, this.#mountPoints.at(-1) ?? '', 'volumes');
   }
 
+  /** A second pool, `other`, on the first file system. */
+  get otherPool(): string {
+    return join(this.root, 'vms/other');
+  }
+
+  /** A directory for data outside the VM's own, like `/persist`. */
+  get outside(): string {
+    return join(this.root, 'vms/persist');
+  }
+
   /** Runs a script, by default in the VM's directory. */
   sh(script: string, cwd = this.directory): string {
     return execFileSync('sh', ['-ec', script], { cwd, env: toolEnvironment(), encoding: 'utf8' }).trim();
   }
 
-  /** What a guest would find that started now. */
-  data(): string {
-    return this.sh(DESCRIBE);
+  /** What a guest would find that started now, with its data in `directory`. */
+  data(directory = this.directory): string {
+    return `${this.sh('sha256sum <var.img', directory)}\n${describeFolder(join(directory, 'persist'))}`;
+  }
+
+  /** Moves the plain data of the VM to {@link outside}, and returns the volumes for it. */
+  moveOutside(): [image: WikiVolume, share: WikiVolume] {
+    this.sh(`mv var.img persist ${this.outside}; sync -f .`);
+    return this.outsideVolumes;
+  }
+
+  get outsideVolumes(): [image: WikiVolume, share: WikiVolume] {
+    return [
+      { ...IMAGE, declared: { path: join(this.outside, 'var.img') } },
+      { ...SHARE, declared: { path: join(this.outside, 'persist') } },
+    ];
   }
 
   /** Makes the VM anew, with its data in plain files. */
   async reset(): Promise<void> {
-    await this.#unmount(join(this.root, 'vms/state'));
-    this.sh(`rm -rf vms/state ${this.pool}; mkdir ${this.pool}`, this.root);
+    const directories = [this.pool, this.otherPool, this.outside].join(' ');
+    for (const path of [join(this.root, 'vms/state'), this.outside]) await this.#unmount(path);
+    this.sh(`rm -rf vms/state ${directories}; mkdir ${directories}`, this.root);
     this.#startDaemon();
     await this.host.layout.create('wiki', MARKER);
     this.sh(FILL);
     this.sh(`sync -f . ${this.pool}`);
   }
 
-  adopt(volume: AttachedVolume): Promise<void> {
-    return adoptPlace(this.host, { type: 'adopt', volume, vm: 'wiki' });
+  adopt(volume: AttachedVolume, flags: { isInPlace?: true; isExclusive?: true } = {}): Promise<void> {
+    return adoptPlace(this.host, { type: 'adopt', volume, vm: 'wiki', ...flags });
   }
 
   release(volume: AttachedVolume): Promise<void> {
@@ -133,11 +131,16 @@ export class DataHost {
   }
 
   start(volumes: readonly AttachedVolume[]): Promise<void> {
-    return attachDeclared(this.host, wiki(volumes));
+    return this.host.start(wiki(volumes));
   }
 
   stop(): Promise<void> {
     return afterStop(this.host, 'wiki');
+  }
+
+  /** The VM leaves this host. */
+  leave(): Promise<void> {
+    return detachDeclared(this.host, 'wiki');
   }
 
   /** Puts a script in front of a program until the test ends. The script runs before the real program. */
@@ -159,19 +162,29 @@ export class DataHost {
     return paths.map((path) => `xfs_io -x -c 'shutdown${keepsJournal ? ' -f' : ''}' ${path}`).join('; ');
   }
 
-  /** Boots after a {@link powerCut}. */
-  async boot(): Promise<void> {
-    await this.#unmount(this.root);
-    this.#mount();
+  /** Boots after a {@link powerCut}. `mounts` is a script that mounts further file systems. */
+  async boot(mounts = ''): Promise<void> {
+    await this.remount();
+    this.sh(mounts, this.root);
     this.#startDaemon();
-    await this.store.sweep();
+    await this.host.sweep();
+  }
+
+  /** Like {@link boot}, without n3xd. */
+  async remount(): Promise<void> {
+    await this.#unmount(this.root);
+    // Until the last namespace with a file system has ended, a mount would get the one that has failed.
+    const isAttached = (name: string) => this.sh(`losetup --associated ${name}.disk`, this.root) !== '';
+    while (this.#mountPoints.some(isAttached)) await sleep(20);
+    this.#mount();
   }
 
   #startDaemon(): void {
-    const stateDir = join(this.root, 'vms/state');
-    const layout = new Layout({ stateDir, gcrootsDir: join(this.root, 'roots'), owner: undefined });
-    this.store = new VolumeStore({ pools: [{ name: 'default', path: this.pool }], exec, own: async () => undefined });
-    this.host = { layout, store: this.store };
+    this.host = new HostDrivers(join(this.root, 'vms/state'), [
+      { name: 'default', path: this.pool },
+      { name: 'other', path: this.otherPool },
+    ]);
+    this.store = this.host.store;
   }
 
   #mount(): void {
@@ -179,14 +192,16 @@ export class DataHost {
   }
 
   /**
-   * The loop device of a share lets go of its image a moment after its unmount. Other tests may have copied a mount into
+   * The programs of a killed n3xd end a moment after it. Other tests may have copied a mount into
    * their namespaces, where only the removal of its directory ends it.
    */
   async #unmount(path: string): Promise<void> {
     const points = (await mountPointsIn(path)).sort((a, b) => b.length - a.length);
     for (const point of points) {
       const unmount = `for try in $(seq 600); do ! umount ${point} || break; sleep 0.05; done 2>/dev/null`;
-      this.sh(`${unmount}; rmdir ${point} 2>/dev/null || ! mountpoint -q ${point}`, '/');
+      const script = `${unmount}; rmdir ${point} 2>/dev/null || ! mountpoint -q ${point}`;
+      // A poll of this process may have a file open there, and must be able to close it meanwhile.
+      await promisify(execFile)('sh', ['-ec', script], { cwd: '/', env: toolEnvironment() });
     }
   }
 }

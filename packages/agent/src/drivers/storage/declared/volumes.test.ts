@@ -1,23 +1,25 @@
-/** Images and shares as volumes, on real file systems that are full, busy or unusual. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
+/** Images and folders as volumes, in the VM's directory and outside of it, on real file systems. */
 import { join } from 'node:path';
-import t from 'tap';
-import { assertNoMounts } from '../../../base/mounts.ts';
+import t, { type Test } from 'tap';
+import { setAsideIn } from '../../../base/set-aside.ts';
+import { describeFolder } from '../folders/test-describe.ts';
 import { LoopStore } from '../pools/blocks/test-loop-store.ts';
-import { mountPointOf } from '../volumes/share-mounts.ts';
-import { hasMountedShare, shareProblem } from './attach.ts';
-import { contentBytes, measurePlaces } from './measure.ts';
-import { DataHost, IMAGE, SHARE } from './test-host.ts';
+import { DataHost } from './test-host.ts';
+import { IMAGE, SHARE } from './test-wiki.ts';
 
 t.setTimeout(600_000);
 
-const MIB = 1_048_576;
-const fill = (folder: string) => `dd if=/dev/zero of=${folder}/filler bs=256K 2>/dev/null || true`;
+const BOTH = [IMAGE, SHARE];
+const INODES = "{ stat -L -c %i var.img; find persist -printf '%i %p\\n'; } | sort";
 
-async function runningOnShare(host: DataHost): Promise<void> {
-  await host.adopt(SHARE);
-  await host.start([SHARE]);
+/** The paths of all that `host orphans` lists as set aside. */
+async function keptIn(host: DataHost): Promise<string[]> {
+  const lists = await Promise.all([host.pool, host.otherPool, join(host.directory, '..')].map(setAsideIn));
+  return lists.flat().map(({ path }) => path);
+}
+
+function snapshotFiles(host: DataHost, id: string): string {
+  return describeFolder(join(host.pool, 'snapshots', id, SHARE.uid, 'tree/files'));
 }
 
 await t.test('on one file system, an image is not copied in either direction', async (t) => {
@@ -47,144 +49,222 @@ for (const flag of ['+C', '-C']) {
   });
 }
 
-await t.test('in a pool of block devices, both forms have the same data', async (t) => {
+await t.test('with a pool of block devices, both forms have the same data', async (t) => {
   const host = await DataHost.create(t, { vms: 'ext4' });
   const { pool } = await LoopStore.pool(t, host.pool);
   host.store.driver = () => pool;
   const data = host.data();
-  for (const volume of [IMAGE, SHARE]) await host.adopt(volume);
-  await host.start([IMAGE, SHARE]);
-  t.same([host.sh('stat -L -c %F var.img'), host.data()], ['block special file', data]);
-  t.equal(await mountPointOf((await host.store.find(SHARE))?.image ?? ''), join(host.directory, 'persist'));
-  for (const volume of [IMAGE, SHARE]) await host.release(volume);
-  for (const volume of [IMAGE, SHARE]) await host.store.remove(volume);
+  for (const volume of BOTH) await host.adopt(volume);
+  await host.start(BOTH);
+  t.same([host.sh('stat -L -c %F var.img persist'), host.data()], ['block special file\ndirectory', data]);
+  for (const volume of BOTH) await host.release(volume);
+  for (const volume of BOTH) await host.store.remove(volume);
   t.same([host.sh('stat -c %F var.img'), host.data()], ['regular file', data]);
 });
 
-await t.test('a share with compressed and huge sparse files is taken over', async (t) => {
+for (const isOutside of [false, true]) {
+  const where = `${isOutside ? 'outside' : 'in'} the VM's directory`;
+  const create = async (t: Test) => {
+    const host = await DataHost.create(t, { vms: 'ext4', pool: 'xfs' });
+    const volumes = isOutside ? host.moveOutside() : BOTH;
+    const at = isOutside ? host.outside : host.directory;
+    const before = { data: host.data(at), inodes: host.sh(INODES, at) };
+    for (const volume of volumes) await host.adopt(volume, { isInPlace: true });
+    return { host, volumes, at, before, now: () => ({ data: host.data(at), inodes: host.sh(INODES, at) }) };
+  };
+
+  await t.test(`${where}, data is taken over and given back where it lies`, async (t) => {
+    const { host, volumes, before, now } = await create(t);
+    t.same(now(), before, 'taken over');
+    t.ok(Number(host.sh(`du -sk ${host.pool} | cut -f1`)) < 100, 'the pool has no copy');
+    await host.stop();
+    await host.start(volumes);
+    t.same(now(), before, 'restarted');
+    for (const volume of volumes) await host.release(volume);
+    for (const volume of volumes) await host.store.remove(volume);
+    await host.start([]);
+    t.same([now(), host.sh(`ls -A ${host.pool}`), await keptIn(host)], [before, '', []], 'given back');
+  });
+
+  await t.test(`${where}, data leaves its path with the VM, and returns with it`, async (t) => {
+    const { host, volumes, at, before, now } = await create(t);
+    await host.leave();
+    t.equal(host.sh('ls -d var.img persist 2>/dev/null || true', at), '');
+    // As the tmpfiles rules of the host do.
+    host.sh('mkdir -p persist/db', at);
+    await host.start(volumes);
+    t.same([now().data, await keptIn(host)], [before.data, []]);
+    if (isOutside) t.same([now(), host.sh('ls -A', at)], [before, 'persist\nvar.img'], 'without a copy');
+  });
+
+  await t.test(`${where}, the original outlasts its volume`, async (t) => {
+    const { host, volumes, at, before } = await create(t);
+    await host.leave();
+    for (const volume of volumes) await host.store.remove(volume);
+    for (const path of await keptIn(host)) host.sh(`mv ${path}/* .`, at);
+    t.equal(host.data(at), before.data);
+  });
+
+  await t.test(`${where}, what lies in the way of a volume is set aside and listed`, async (t) => {
+    const { host, volumes, at, before } = await create(t);
+    await host.leave();
+    host.sh('mkdir persist; echo theirs >persist/file; echo image >var.img', at);
+    await host.start(volumes);
+    const kept = (await keptIn(host)).join(' ');
+    t.same([host.data(at), host.sh(`find ${kept} -type f | xargs cat | sort`)], [before.data, 'image\ntheirs']);
+  });
+
+  await t.test(`${where}, a volume changes its pool at rest`, async (t) => {
+    const { host, volumes: first, at, before, now } = await create(t);
+    let volumes = first;
+    for (const [pool, move] of [
+      ['other', 20],
+      ['default', 21],
+    ] as const) {
+      for (const volume of volumes) {
+        await host.host.volume({ type: 'copyToPool', volume, pool, move });
+        await host.host.volume({ type: 'switch', volume: { ...volume, pool }, move });
+        await host.host.volume({ type: 'remove', volume, isSuperseded: true });
+      }
+      volumes = volumes.map((volume) => ({ ...volume, pool }));
+      await host.start(volumes);
+      t.equal(host.data(at), before.data, `to ${pool}`);
+      if (isOutside) t.same(now(), before, 'without a copy');
+      // The second move finds them parked.
+      await host.leave();
+    }
+    t.same([host.sh(`ls -A ${host.otherPool}`), await keptIn(host)], ['', []]);
+  });
+}
+
+await t.test('a folder that n3x has made goes with its volume', async (t) => {
+  const host = await DataHost.create(t, { vms: 'ext4', pool: 'xfs' });
+  const [, share] = host.outsideVolumes;
+  await host.store.create(share);
+  await host.start([share]);
+  host.sh('echo new >persist/file', host.outside);
+  await host.leave();
+  await host.store.remove(share);
+  t.equal(host.sh(`find ${host.outside} ${host.pool} -mindepth 1`), '');
+});
+
+for (const [what, vms, make] of [
+  ['subvolume', 'btrfs', 'btrfs -q subvolume create persist'],
+  ['mount point', 'ext4', 'truncate -s 200M ../../own; mkfs.ext4 -q ../../own; mkdir persist; mount ../../own persist'],
+] as const) {
+  await t.test(`a ${what} stays, and only its content is exchanged`, async (t) => {
+    const host = await DataHost.create(t, { vms });
+    const [, share] = host.moveOutside();
+    const folder = join(host.outside, 'persist');
+    host.sh(`mv persist old; ${make}; cp -aT old persist; rm -r old`, host.outside);
+    const files = describeFolder(folder);
+    const device = host.sh(`stat -c %d ${folder}`);
+    await host.adopt(share, { isInPlace: true });
+    await host.host.snapshot({ type: 'take', id: 's1', volumes: [share] });
+    await host.leave();
+    t.equal(host.sh(`ls ${folder}`), '');
+    await host.start([share]);
+    t.equal(describeFolder(folder), files, 'it has returned');
+
+    host.sh('echo newer >persist/file; setfattr -n user.newer -v 1 persist', host.outside);
+    const newer = describeFolder(folder);
+    const restored = { ...share, uid: 'v9-0' };
+    await host.host.volume({ type: 'restore', volume: restored, from: { snapshot: 's1', uid: share.uid } });
+    await host.start([restored]);
+    t.same([describeFolder(folder), host.sh(`stat -c %d ${folder}`)], [files, device], 'it is rolled back');
+    await host.store.remove(share);
+    t.same(
+      (await keptIn(host)).map((path) => describeFolder(join(path, 'persist'))),
+      [newer],
+    );
+
+    await host.leave();
+    host.sh('echo theirs >persist/file', host.outside);
+    await host.start([restored]);
+    t.equal(describeFolder(folder), files);
+    t.equal(
+      host.sh(`cat ${(await keptIn(host)).map((path) => `${path}/persist/file`).join(' ')} | sort`),
+      'newer\ntheirs',
+    );
+  });
+}
+
+await t.test('a folder with compressed and huge sparse files gets a snapshot', async (t) => {
   const host = await DataHost.create(t, { vms: 'btrfs' });
   host.sh('chattr +c persist/db persist/db/table; truncate -s 100G persist/lastlog; ln persist/lastlog persist/again');
-  t.ok((await contentBytes(join(host.directory, 'persist'))) < 8 * MIB);
-  await runningOnShare(host);
-  t.equal(host.sh('stat -c %s persist/lastlog'), String(100 * 1024 * MIB));
+  await host.adopt(SHARE);
+  t.equal((await host.store.find(SHARE))?.sizeMib, 1);
+  host.sh('truncate -s 1G persist/lastlog');
+  await host.host.snapshot({ type: 'take', id: 's1', volumes: [SHARE] });
+  t.equal(host.sh(`stat -c '%s %b %h' ${host.pool}/snapshots/s1/${SHARE.uid}/tree/files/again`), `${2 ** 30} 0 2`);
 });
 
-await t.test('what is no plain file or folder is refused, and stays', async (t) => {
+await t.test('a shared folder is only in the snapshots that ask for it, and a restore leaves it alone', async (t) => {
   const host = await DataHost.create(t, { vms: 'ext4' });
-  host.sh('ln -s var.img link.img; mknod device.img b 7 250; mkdir nas; mount -t tmpfs none nas; touch nas/disk.img');
-  for (const [type, path, message] of [
-    ['image', 'link.img', /is a link: stop the VM and put the data itself at/],
-    ['image', 'device.img', /is a block device/],
-    ['image', 'none.img', /does not exist: start the VM once/],
-    ['image', 'nas/disk.img', /has the separate file system \S+\/nas/],
-    ['share', 'nas', /has the separate file system \S+\/nas/],
-    ['share', 'var.img', /is of another file type/],
-  ] as const) {
-    await t.rejects(measurePlaces(host.host.layout, 'wiki', [{ type, path }]), { reason: 'NotAdoptable', message });
-  }
+  const [, own] = host.moveOutside();
+  const folder = join(host.outside, 'persist');
+  const share = { ...own, declared: { path: folder, isShared: true } } as const;
+  const files = describeFolder(folder);
+  await host.adopt(share, { isInPlace: true });
+  await host.host.snapshot({ type: 'take', id: 's1', volumes: [share] });
+  await host.host.snapshot({ type: 'take', id: 's2', volumes: [share], withShared: true });
+  t.same([snapshotFiles(host, 's1').includes('./'), snapshotFiles(host, 's2')], [false, files]);
+  const restore = (volume: typeof own, snapshot: string) =>
+    host.host.volume({ type: 'restore', volume, from: { snapshot, uid: share.uid } });
+  await t.rejects(restore({ ...own, uid: 'v8-0' }, 's1'), { message: /^the snapshot s1 has no files of persist/ });
+
+  host.sh('echo newer >persist/file', host.outside);
+  const newer = describeFolder(folder);
+  // Without a cluster, each volume would count as one that must leave its path.
+  host.store.vacates = () => false;
+  const restored = { ...share, uid: 'v9-0' };
+  await restore(restored, 's2');
+  await host.start([restored]);
+  await host.leave();
+  for (const volume of [share, restored]) await host.store.remove(volume);
+  t.equal(describeFolder(folder), newer);
+  t.same(
+    (await keptIn(host)).map((path) => describeFolder(join(path, 'persist'))),
+    [files],
+  );
 });
 
-await t.test('without room for the copy, the data keeps its form, and nothing is left', async (t) => {
-  const host = await DataHost.create(t, { vms: 'ext4', pool: 'ext4' });
-  const data = host.data();
-  host.sh(`${fill(`${host.pool}/..`)}; truncate -s -256K ${host.pool}/../filler`);
-  for (const volume of [IMAGE, SHARE])
-    await t.rejects(host.adopt(volume), { reason: 'DiskFull', message: /^the copy needs \d MiB, and the pool has 0/ });
-  t.same([host.data(), host.sh(`ls -A ${host.pool}`)], [data, '']);
-
-  host.sh(`rm ${host.pool}/../filler`);
-  for (const volume of [IMAGE, SHARE]) await host.adopt(volume);
-  await host.start([IMAGE, SHARE]);
-  host.sh(`${fill('../..')}; truncate -s -256K ../../filler`);
-  for (const volume of [IMAGE, SHARE]) await t.rejects(host.release(volume), { message: /^the copy needs/ });
-  await host.start([IMAGE, SHARE]);
-  t.equal(host.data(), data);
-});
-
-await t.test('a share that has outgrown its volume is not taken over in part', async (t) => {
-  const host = await DataHost.create(t, { vms: 'ext4' });
-  host.sh('head -c 40M /dev/urandom >persist/large');
-  const data = host.data();
-  await t.rejects(host.adopt(SHARE), { message: /No space left on device/ });
-  t.same([host.data(), host.sh(`ls -A ${host.pool}`)], [data, '']);
-});
-
-await t.test('a copy that ends early counts as failed, whatever its exit code', async (t) => {
-  const host = await DataHost.create(t, { vms: 'ext4' });
-  await runningOnShare(host);
-  const data = host.data();
-  await t.test('as after a shutdown', async (t) => {
-    host.precede(t, 'unshare', 'exit 0');
-    await t.rejects(host.release(SHARE), { message: /the work was interrupted/ });
+for (const isUsedUp of [false, true]) {
+  await t.test(`borrowed files ${isUsedUp ? 'use their snapshot up' : 'never change their snapshot'}`, async (t) => {
+    const host = await DataHost.create(t, { vms: 'ext4' });
+    const { snapshots } = host.host.volumes;
+    const data = host.data();
+    for (const volume of BOTH) await host.adopt(volume);
+    for (const id of ['s1', 's2']) await host.host.snapshot({ type: 'take', id, volumes: BOTH });
+    const content = (id: string) =>
+      snapshotFiles(host, id) + host.sh(`sha256sum <${host.pool}/snapshots/${id}/${IMAGE.uid}/volume.img`);
+    const before = content('s1');
+    const restored = BOTH.map((volume, at) => ({ ...volume, uid: `v9-${at}` }));
+    for (const [at, volume] of restored.entries()) {
+      const from = { snapshot: 's2', uid: `v5-${at}` };
+      await host.host.volume({ type: 'restore', volume, from, mayUseUp: true });
+    }
+    const image = host.sh(`stat -c %i ${host.pool}/snapshots/s2/${IMAGE.uid}/volume.img`);
+    for (const [at, volume] of isUsedUp ? restored.entries() : []) {
+      const found = await host.store.find(volume);
+      if (found !== undefined) await snapshots.useUp({ snapshot: 's2', uid: `v5-${at}` }, found);
+    }
+    await host.start(restored);
+    t.same([host.data(), host.sh('stat -L -c %i var.img') === image], [data, isUsedUp]);
+    host.sh(
+      'echo newer | tee -a var.img persist/db/table persist/tool; chmod 600 persist/pipe; chown -h 5 persist/link',
+    );
+    t.same([content('s1'), (await snapshots.has('s2')) && content('s2')], [before, !isUsedUp && before]);
   });
-  await host.start([SHARE]);
-  t.equal(host.data(), data);
-});
+}
 
-await t.test('a share without a free inode starts, grows and goes back', async (t) => {
-  const host = await DataHost.create(t, { vms: 'ext4' });
-  await runningOnShare(host);
-  host.sh('mkdir persist/many; cd persist/many; seq 5000 | xargs touch 2>/dev/null || true');
-  const count = 'ls persist/many | wc -l';
-  const files = host.sh(count);
-  t.equal(host.sh('stat -f -c %d persist'), '0');
-  await host.stop();
-  await host.start([SHARE]);
-  await host.release(SHARE);
-  t.equal(host.sh(count), files);
-  await host.store.grow({ ...SHARE, sizeMib: 256 });
-  await host.start([SHARE]);
-  t.equal(host.sh(`touch persist/more; ${count}`), files);
-});
-
-await t.test('a full pool is reported, and leaves no file with wrong content', async (t) => {
-  const host = await DataHost.create(t, { vms: 'ext4', pool: 'xfs' });
-  const data = host.data();
-  await runningOnShare(host);
-  const problem = () => shareProblem(host.host.layout, 'wiki');
-  t.equal(await problem(), undefined);
-  host.sh(`head -c 8M /dev/urandom >../new; sync -f persist; ${fill(`${host.pool}/..`)}`);
-  host.sh('cp ../new persist/new; ! sync -f persist 2>/dev/null; ! touch persist/next 2>/dev/null');
-  t.match(await problem(), /share persist no longer accepts writes: check that its pool has free space/);
-  host.sh(`rm ${host.pool}/../filler`);
-  await host.start([SHARE]);
-  t.equal(await problem(), undefined);
-  t.equal(host.sh('[ ! -s persist/new ] || cmp ../new persist/new; rm -f persist/new'), '');
-  t.equal(host.data(), data);
-});
-
-await t.test('a process of the host in a share does not keep the guest from starting', async (t) => {
-  const host = await DataHost.create(t, { vms: 'ext4' });
-  await runningOnShare(host);
-  const shell = spawn('sleep', ['600'], { cwd: join(host.directory, 'persist') });
-  t.teardown(() => shell.kill());
-  await t.rejects(host.stop(), { message: new RegExp(`end the processes of the host that use it: ${shell.pid}$`) });
-  t.ok(await hasMountedShare(host.host.layout, 'wiki'));
-  await host.start([SHARE]);
-  t.equal(await shareProblem(host.host.layout, 'wiki'), undefined);
-  shell.kill();
-  await once(shell, 'exit');
-  await host.stop();
-  t.notOk(await hasMountedShare(host.host.layout, 'wiki'));
-  t.match(await shareProblem(host.host.layout, 'wiki'), /runs without the volume of its share persist/);
-});
-
-await t.test('files that the host has mounted elsewhere are neither taken over nor deleted', async (t) => {
-  const host = await DataHost.create(t, { vms: 'ext4' });
-  host.sh(`mkdir ${host.root}/sync; mount --bind persist/db ${host.root}/sync`);
-  await t.rejects(host.adopt(SHARE), { message: /is also mounted at \S+\/sync, which would keep the old files/ });
-  await t.rejects(assertNoMounts(host.directory), { message: /still mounted at \S+\/sync: unmount that first/ });
-  host.sh(`umount ${host.root}/sync`);
-  await t.resolves(host.adopt(SHARE));
-});
-
-await t.test('an original is set aside with its path, and empty folders are not', async (t) => {
+await t.test('data is set aside with its path, and empty folders are not', async (t) => {
   const host = await DataHost.create(t, { vms: 'ext4' });
   const nested = { ...SHARE, declared: { path: 'storage/var/lib' } };
+  await host.store.create(nested);
   host.sh('mkdir -p storage/var; mv persist storage/var/lib');
-  await host.adopt(nested);
   await host.start([nested]);
-  await host.stop();
+  await host.leave();
   host.sh('mkdir -p storage/var/lib/ssh');
   await host.start([nested]);
   t.match(host.sh('ls -d ../.wiki@*/* ../.wiki@*/storage/var/lib/tool'), /^\S+\/storage\n\S+\/tool$/);
