@@ -106,7 +106,7 @@ export class SimulatedHost implements ObservedHost {
     this.volumes.places = new SimulatedPlaces({
       onEvent: (event) => parts.observer.place?.(this, event),
       contentOf: (uid) => this.volumes.contentOf(uid),
-      write: (uid) => this.volumes.write([{ uid }]),
+      write: (uid) => this.volumes.writeTo(uid),
       vacates: (uid) =>
         this.loop !== undefined && this.volumes.image(uid)?.released === undefined && mustVacate(this.loop.state, uid),
     });

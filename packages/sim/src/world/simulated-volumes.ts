@@ -264,13 +264,16 @@ export class SimulatedVolumes {
   }
 
   /** The guest writes to its volumes. */
-  write(volumes: readonly Pick<AttachedVolume, 'uid'>[]): void {
-    for (const { uid } of volumes) {
-      const image = this.#mounted.images.get(uid);
-      if (image === undefined) continue;
-      image.content += 1;
-      this.#onData(uid, 'written', image.content);
-    }
+  write(volumes: readonly AttachedVolume[]): void {
+    for (const { uid } of volumes) this.writeTo(uid);
+  }
+
+  /** A guest writes to one volume. */
+  writeTo(uid: string): void {
+    const image = this.#mounted.images.get(uid);
+    if (image === undefined) return;
+    image.content += 1;
+    this.#onData(uid, 'written', image.content);
   }
 
   /**
