@@ -135,7 +135,9 @@ await t.test('on ext4, the replica of one changed block writes under 1 MiB', asy
   await chmod(dirname(from.path), 0o755);
   const hosts = await ViewHosts.create(t, from.path, to.path, SIZE / MIB);
   const guest = await hosts.start();
-  for (const drive of [0, 1]) await guest.write(drive, 0, SIZE, 7);
+  // The aim is for one image. Each further one adds its own records, and their commits of the journal.
+  hosts.both.pop();
+  await guest.write(0, 0, SIZE, 7);
   await hosts.round('s1');
   /** The bytes that the target's disk has been given, with its journal. */
   const written = async () => {
@@ -145,11 +147,12 @@ await t.test('on ext4, the replica of one changed block writes under 1 MiB', asy
   for (const round of [2, 3, 4]) {
     await guest.write(0, round * MIB, BLOCK, round);
     const before = await written();
-    t.has(await hosts.round(`s${round}`, `s${round - 1}`), { way: 'changes', sentBytes: BLOCK });
+    await hosts.round(`s${round}`, `s${round - 1}`);
+    t.has(hosts.target.received.at(-1), { way: 'changes', sentBytes: BLOCK });
     const bytes = (await written()) - before;
     t.ok(bytes < MIB, `${bytes} bytes`);
   }
-  t.ok(await has(hosts.target, 's4', await hosts.contents()));
+  t.ok(await has(hosts.target, 's4', (await hosts.contents()).slice(0, 1)));
 });
 
 await t.test('a lost record leads to a comparison, and a reflink from before a start spares it', async (t) => {
