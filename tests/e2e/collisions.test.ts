@@ -136,7 +136,6 @@ await t.test('a guest never starts on shared storage that is empty here', async 
   for (const host of [n1, n2]) mkdirSync(join(host.stateDirectory, 'nas', 'mounted'), { recursive: true });
   writeFileSync(join(n1.stateDirectory, 'nas', 'mounted', 'file'), 'data');
   await ok(n1, `vm create nas --flake ${flake} --host n1 --wait`);
-  t.match((await ctl(n1, 'volume adopt nas')).stderr, /a share is taken only by its name/);
   await ok(n1, 'vm update nas --shared-storage mounted --host any');
   const { code, stderr } = await ctl(n1, 'vm migrate nas --to n2 --wait');
   t.not(code, 0);

@@ -188,7 +188,7 @@ const ISOLATION = isolatedGuest({
       name: 'persist',
       pool: 'default',
       sizeMib: 64,
-      fsType: 'share',
+      fsType: 'folder',
       writer: 0,
       declared: { path: 'persist' },
     },

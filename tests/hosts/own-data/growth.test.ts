@@ -34,14 +34,14 @@ await t.test('a plain image grows, and keeps its size in a rollback', async (t) 
 await t.test('a volume grows, as far as its quota allows', async (t) => {
   await ctl(n1, 'volume adopt wiki var.img --yes --wait');
   await declare(128);
-  t.same(await guestHas(128), [5, true]);
+  t.same(await guestHas(128), [4, true]);
   await ctl(n1, 'project set default disk=200M');
   await declare(256);
-  t.same(await guestHas(128), [6, true]);
+  t.same(await guestHas(128), [5, true]);
   const warnings = async () => JSON.stringify(await n1.ask('/v1/warnings'));
   t.match(await warnings(), /DiskNotGrown.*has 128M instead of 256M/);
   await ctl(n1, 'project set default disk=300M');
   await ctl(n1, 'vm restart wiki --wait');
-  t.same(await guestHas(256), [7, true]);
+  t.same(await guestHas(256), [6, true]);
   await until('the warning ends', STEP_MS, async () => !(await warnings()).includes('DiskNotGrown'));
 });

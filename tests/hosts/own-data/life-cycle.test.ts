@@ -38,14 +38,14 @@ await t.test('n3x restarts it with its data', async (t) => {
 await t.test('its data keeps it on its host, until that is in volumes', async (t) => {
   t.match(
     await ctl(n1, 'vm show wiki'),
-    /Image var.img.*only on n1.*\n.*Share persist.*only on n1.*\nAdvice.*volume adopt wiki var.img persist/,
+    /Image var.img.*only on n1.*\n.*Share persist.*only on n1.*\nAdvice.*volume adopt wiki/,
   );
   t.match(await n1.ctl(['vm', 'migrate', 'wiki', '--to', 'n2']), { code: 7, stderr: /volume adopt wiki/ });
-  const inode = await sh(n1, `stat -c %i ${DIRECTORY}/var.img`);
-  await ctl(n1, 'volume adopt wiki var.img persist --size 512M');
-  t.has(await bootsOn(n1), { image: 3, share: 3 });
-  t.equal(await sh(n1, `stat -c %i $(readlink ${DIRECTORY}/var.img)`), inode, 'the image was not copied');
-  t.equal(await sh(n1, 'cat /var/lib/microvms/.wiki@*.kept/persist/boots'), '2\n', 'the original share is set aside');
+  const inodes = () => sh(n1, `cd ${DIRECTORY}; stat -c %i var.img persist persist/boots`);
+  const before = await inodes();
+  await ctl(n1, 'volume adopt wiki var.img persist');
+  t.has(await bootsOn(n1), { image: 2, share: 2 }, 'the guest runs on');
+  t.equal(await inodes(), before, 'nothing was copied');
   t.match(await ctl(n1, 'volume adopt wiki'), /unchanged/);
 });
 
@@ -54,13 +54,13 @@ await t.test('it is backed up while it runs, and drained with its data', async (
   await ctl(n1, 'backup target create vault /srv/nas/vault --key-file /srv/nas/key');
   await ctl(n1, 'backup create wiki');
   await ctl(n1, 'vm update wiki --max-loss 5m --wait');
-  t.has(await bootsOn(n1), { image: 3, share: 3 }, 'its failover needs no restart');
+  t.has(await bootsOn(n1), { image: 2, share: 2 }, 'its failover needs no restart');
   await ctl(n1, 'vm restart wiki --wait');
-  t.has(await bootsOn(n1), { image: 4, share: 4 });
+  t.has(await bootsOn(n1), { image: 3, share: 3 });
   await ctl(n1, 'host drain n1');
   const host = await hostOfWiki();
   t.not(host.name, 'n1');
-  t.has(await bootsOn(host), { image: 5, share: 5 });
+  t.has(await bootsOn(host), { image: 4, share: 4 });
   t.notMatch(await sh(n1, 'findmnt --list; ls /var/lib/microvms'), /wiki/);
 });
 
@@ -72,7 +72,7 @@ await t.test('it fails over with its data', async (t) => {
   await ctl(n1, 'cluster set replica-wait=0');
   await lost.crash();
   await untilRunning(n1, ({ hostName }) => hostName !== lost.name);
-  t.has(await bootsOn(await hostOfWiki()), { image: 6, share: 6 });
+  t.has(await bootsOn(await hostOfWiki()), { image: 5, share: 5 });
   await lost.boot();
   await until(
     'the old host has removed it',
@@ -83,20 +83,20 @@ await t.test('it fails over with its data', async (t) => {
 
 await t.test('it is restored in place, and after its deletion', async (t) => {
   await ctl(n1, 'backup restore wiki --in-place --yes');
-  t.has(await bootsOn(await hostOfWiki()), { image: 4, share: 4 });
+  t.has(await bootsOn(await hostOfWiki()), { image: 3, share: 3 });
   await ctl(n1, 'vm delete wiki --yes --wait');
   await ctl(n1, 'backup restore wiki');
-  t.has(await bootsOn(await hostOfWiki()), { image: 4, share: 4 });
+  t.has(await bootsOn(await hostOfWiki()), { image: 3, share: 3 });
 });
 
 await t.test('after its release, systemd restarts it with its data in plain files', async (t) => {
   const host = await hostOfWiki();
   await ctl(n1, 'vm release wiki --yes');
-  t.has(await bootsOn(host), { image: 5, share: 5 });
+  t.has(await bootsOn(host), { image: 4, share: 4 });
   t.equal(
     await sh(host, `cd ${DIRECTORY}; ! mountpoint -q persist && stat -c %F var.img && ls -A persist`),
     'regular file\nboots\n',
   );
   await sh(host, 'systemctl restart microvm@wiki');
-  t.has(await bootsOn(host), { image: 6, share: 6 });
+  t.has(await bootsOn(host), { image: 5, share: 5 });
 });

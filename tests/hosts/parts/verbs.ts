@@ -44,7 +44,7 @@ async function withMoreMemory({ site, vm, owner }: Cell): Promise<string> {
 /** Moves each volume but the first to the other pool. Returns the command for the first. A TPM and a share need a stopped VM. */
 async function changePools({ site, vm, isRunning }: Cell): Promise<string> {
   const { volumes = [] } = await site.vm(vm);
-  const movable = volumes.filter(({ name, fsType }) => !isRunning || (name !== TPM_VOLUME.name && fsType !== 'share'));
+  const movable = volumes.filter(({ name, fsType }) => !isRunning || (name !== TPM_VOLUME.name && fsType !== 'folder'));
   const [first = '', ...others] = movable.map(
     ({ uid, pool }) => `volume move ${uid} --pool ${pool === SECOND_POOL ? DEFAULT_POOL : SECOND_POOL} --wait`,
   );

@@ -9,6 +9,9 @@ import { openTree, readFile, realpath } from './disk.ts';
 import { DriverFailure } from './failure.ts';
 import { readIfThere, unlessMissing } from './files.ts';
 
+/** The directory in the root of a dataset below which ZFS mounts its snapshots. It is no part of the dataset's files. */
+export const ZFS_CONTROL = '.zfs';
+
 /** A mounted file system. */
 export interface Mount {
   readonly point: string;

@@ -9,6 +9,8 @@ import { pidOn } from '../wiki.ts';
 import { advanceOn, createPersistMicrovm, IMAGE, MOUNT_POINT, type Records, recordsOn, SHARE } from './guest.ts';
 
 const FOREIGN = 'not-from-n3x';
+/** What `vm show` says about a folder, by the type of its file system. */
+const WAYS: Readonly<Record<string, RegExp>> = { btrfs: /a btrfs snapshot/, zfs: /a ZFS snapshot/ };
 /** Prints what a host has of the guest's data. */
 const REMAINS = `[ ! -e ${SHARE} ] || ls -A ${SHARE}; [ ! -e ${IMAGE} ] && [ ! -L ${IMAGE} ] || echo ${IMAGE}`;
 
@@ -166,6 +168,9 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
     t.equal(check, 'ok');
     scene.saved = Number(highest);
     t.ok(written <= scene.saved && scene.saved < later, `the backup ends at ${highest}, from ${written} to ${later}`);
+    // A failed snapshot of the file system would go unnoticed, because a copy takes its place.
+    const way = WAYS[await scene.sh(n1, `stat -f -c %T ${SHARE}`)] ?? /a second tree/;
+    t.match(await stage.ctl('vm show wiki'), way);
   },
 
   async 'it is restored in place'(t, scene) {

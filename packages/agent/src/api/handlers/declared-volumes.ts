@@ -14,6 +14,7 @@ import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { PLACES_MAX } from '@n3x/core/model/volume/data-place';
 import { ownPlaces } from '@n3x/core/model/volume/data-place-text';
+import { mayBeOfHost } from '@n3x/core/model/volume/place-role';
 import { declaredVolumes } from '@n3x/core/model/volume/vm-data';
 import { adoptionNotes } from '@n3x/core/notes/data-places';
 import { z } from 'zod';
@@ -61,7 +62,7 @@ export async function adoptVolumes(call: Call<'adoptVolumes'>): Promise<RouteRes
   const { use, paths = [] } = call.body;
   const asked = places.map((place) => ({
     ...place,
-    use: use ?? (place.role === 'host' ? ('shared' as const) : undefined),
+    use: use ?? (mayBeOfHost(place) ? ('shared' as const) : undefined),
   }));
   // The use of a folder that is a volume already can change too.
   const changed = declaredVolumes(vm).flatMap(({ declared, fsType }) => {

@@ -17,6 +17,7 @@ import {
   unnamedSharesText,
   volumeObstacle,
 } from '../../model/volume/data-place-text.ts';
+import { mayBeOfHost } from '../../model/volume/place-role.ts';
 import { isThinPool } from '../../model/volume/pool.ts';
 import { awaitsTakeOver, declaredVolumes, isHostBound, placesOf, storageOf } from '../../model/volume/vm-data.ts';
 import type { VmVolume, VolumeTransfer } from '../../model/volume/volume.ts';
@@ -174,8 +175,8 @@ export function applyVmAdoptVolumes(tx: Transaction, command: VolumeCommand<'vmA
   if (vm.spec.maxLossSeconds !== undefined && vmVolumes(vm).some(isSharedNow))
     return refuse(`a shared folder would end its replicas: first run \`n3xctl vm update ${name} --max-loss none\``);
   if (places.length === 0) return changeUse(tx, vm, command) === vm ? unchanged() : done();
-  const isShared = ({ type, role }: DataPlace) =>
-    type === 'share' && (use ?? (role === 'host' && 'shared')) === 'shared';
+  const isShared = (place: DataPlace) =>
+    place.type === 'share' && (use ?? (mayBeOfHost(place) && 'shared')) === 'shared';
   const sized = places.map(
     (place): SizedPlace => ({ place, mib: sizes.get(place.path) ?? 1, isShared: isShared(place) }),
   );

@@ -5,7 +5,8 @@
 
 import { firstFew } from '../../base/first-few.ts';
 import { pastedWord } from '../../base/shell-word.ts';
-import { type DataPlace, isBelow, isInVmDirectory, volumePathSchema } from './data-place.ts';
+import { type DataPlace, isBelow, isInVmDirectory, isOnDisk, volumePathSchema } from './data-place.ts';
+import { isSystemPath } from './place-role.ts';
 import { bindingPlaces, isSharedFolder, placesOf, unsavedPlaces, type VmData } from './vm-data.ts';
 
 /** Maximum number of places that a message names. */
@@ -39,10 +40,15 @@ export function dataPlacesText(places: readonly DataPlace[]): string {
   return firstFew(places.map(dataPlaceText), NAMED_MAX);
 }
 
-function outsideObstacle({ role, isRemote }: DataPlace): string | undefined {
+function isNested(one: DataPlace, other: DataPlace): boolean {
+  return one.path !== other.path && (isBelow(one.path, other.path) || isBelow(other.path, one.path));
+}
+
+function outsideObstacle({ role, isRemote, path }: DataPlace): string | undefined {
   // Hosts report roles from command format 9 on.
   if (role === undefined) return "is outside the VM's directory, which needs this version of n3x on all hosts";
-  return isRemote === true ? 'is on a network file system' : FOREIGN[role];
+  if (isRemote === true) return 'is on a network file system';
+  return role === 'secrets' && !isSystemPath(path) ? undefined : FOREIGN[role];
 }
 
 /**
@@ -58,7 +64,7 @@ export function volumeObstacle(place: DataPlace, all: readonly DataPlace[]): str
   if (outside !== undefined) return outside;
   if (obstacle !== undefined) return OBSTACLES[obstacle];
   if (RESERVED.test(path) || !volumePathSchema.safeParse(path).success) return 'has a name that n3x reserves';
-  const nested = all.find((one) => one !== place && (isBelow(one.path, path) || isBelow(path, one.path)));
+  const nested = all.find((one) => isNested(one, place));
   return nested && `overlaps ${dataPlaceText(nested)}`;
 }
 
@@ -99,7 +105,10 @@ export function placeAdvice(vm: VmData & Named, place: DataPlace): string {
       (place.role ?? 'own') === 'own' ? `\`n3xctl volume adopt ${vm.name}\`` : `${adopt}\`. ${HOST_FOLDER_TEXT}`;
     return refusalOf(vm, place) ?? `run ${command}`;
   }
-  if (place.role === 'system') return 'share a folder that is only for this guest instead, or make the share read-only';
+  if (place.role === 'system' && place.type === 'share')
+    return 'share a folder that is only for this guest instead, by its path on a disk, or make the share read-only';
+  if (isOnDisk(place) && placesOf(vm).some((one) => isNested(one, place)))
+    return 'give the two separate paths in the configuration, or drop the inner one if the outer share has its files';
   const paths = [...(vm.spec.sharedStorage ?? []), place.path].map((path) => `--shared-storage ${pastedWord(path)}`);
   return `change it in the configuration, or, if all hosts mount that path from one server, run \`${update} ${paths.join(' ')}\``;
 }

@@ -5,10 +5,14 @@ import { withRole } from './place-role.ts';
 const roleOf = (path: string, mountPoint: string, more: Partial<DataPlace> = {}) =>
   withRole({ type: 'share', path, mountPoint, ...more }, 'wiki').role;
 
-t.test("a place is the guest's own by its name, its mount point, or as an image", async (t) => {
-  t.equal(roleOf('/persist/wiki', '/data'), 'own');
+t.test("a place is the guest's own by its name with a second sign, or as an image", async (t) => {
+  t.equal(roleOf('/persist/wiki', '/var/lib/wiki'), 'own');
+  t.equal(roleOf('/persist/wiki/db', '/data'), 'own');
+  t.equal(roleOf('/tank/wiki', '/data'), 'host');
+  t.equal(roleOf('/home/wiki', '/var/lib/wiki'), 'host');
+  t.equal(roleOf('/persist/etc/ssh', '/etc/ssh'), 'host', "the host's keys");
   t.equal(roleOf('/tank/vm-wiki/files', '/data'), 'own');
-  t.equal(roleOf('/persist/a', '/var/lib/postgresql'), 'own');
+  t.equal(roleOf('/persist/a', '/var/lib/postgresql'), 'host');
   t.equal(roleOf('/persist/a.img', '/data', { type: 'image' }), 'own');
   t.equal(roleOf('/tank/wikipedia', '/data'), 'host', 'only a whole word is its name');
   t.equal(roleOf('/srv/media', '/media'), 'host');
@@ -18,6 +22,7 @@ t.test("the host's system, journals, secrets and the store are recognised", asyn
   for (const path of ['/', '/home', '/var/lib', '/run/wiki']) t.equal(roleOf(path, '/persist'), 'system', path);
   t.equal(roleOf('journal', '/var/log/journal'), 'journal');
   t.equal(roleOf('/run/secrets/wiki', '/keys'), 'secrets');
+  t.equal(roleOf('/var/lib/keys/wiki', '/var/lib/sops-nix'), 'secrets');
   t.equal(roleOf('/nix/store', '/nix/.ro-store'), 'store');
 });
 

@@ -31,6 +31,15 @@ function wordsOf(text: string): string {
   return `-${(text.toLowerCase().match(/[a-z0-9]+/g) ?? []).join('-')}-`;
 }
 
+/** The name alone proves nothing: a guest `photos` may show the host's `/tank/photos`. Nor does the mount point alone. */
+function isGuestFolder(path: string, mountPoint: string, vm: string): boolean {
+  const hasName = (text: string) => wordsOf(text).includes(wordsOf(vm));
+  if (!hasName(path)) return false;
+  if (/-(?:(?:micro)?vms?|guests?)-/.test(wordsOf(path))) return true;
+  if (/^\/(?:home|root|etc|mnt|media)\//.test(path)) return false;
+  return STATE.test(mountPoint) || hasName(path.slice(0, path.lastIndexOf('/')));
+}
+
 function roleOf(place: DataPlace, vm: string): DataPlace['role'] {
   const { type, path, mountPoint = '' } = place;
   if (type === 'share') {
@@ -39,14 +48,20 @@ function roleOf(place: DataPlace, vm: string): DataPlace['role'] {
     if (isBelow(path, JOURNAL) || isBelow(mountPoint, JOURNAL)) return 'journal';
   }
   if (isInVmDirectory(place)) return undefined;
+  if (type === 'share' && /[/-](?:secrets|sops-nix|agenix)$/.test(mountPoint)) return 'secrets';
   if (isSystemPath(path)) return 'system';
-  return type === 'image' || wordsOf(path).includes(wordsOf(vm)) || STATE.test(mountPoint) ? 'own' : 'host';
+  return type === 'image' || isGuestFolder(path, mountPoint, vm) ? 'own' : 'host';
 }
 
 /** A place of the guest with the name `vm`, with its role. */
 export function withRole(place: DataPlace, vm: string): DataPlace {
   const role = isOnDisk(place) && place.readOnly !== true ? roleOf(place, vm) : undefined;
   return role === undefined ? place : { ...place, role };
+}
+
+/** Whether a folder is taken as one that others use too, unless its user says otherwise. */
+export function mayBeOfHost(place: DataPlace): boolean {
+  return place.role === 'host' || (place.role === 'secrets' && !isInVmDirectory(place));
 }
 
 /** Whether a place has files that only a host can give the guest, such as its keys. */

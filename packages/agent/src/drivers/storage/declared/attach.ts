@@ -16,19 +16,20 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { unlessMissing } from '../../../base/files.ts';
 import { replaceLink } from '../../../base/guarded-files.ts';
 import { mountOf } from '../../../base/mounts.ts';
-import { setAsideInPlace, setEntryAside } from '../../../base/set-aside.ts';
+import { setEntryAside } from '../../../base/set-aside.ts';
 import { nearestExisting } from '../../host/space.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import { hostPath, isVacant } from '../../microvm/place-state.ts';
 import type { PlacesRecord } from '../../microvm/places-file.ts';
 import { changePlacesRecord, readPlacesRecord } from '../../microvm/places-file.ts';
 import { unmountShare } from '../folders/share-image.ts';
-import { removeTree, runTool } from '../folders/tools.ts';
+import { runTool } from '../folders/tools.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { requireRoomIn } from '../pools/directory-room.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
-import { isBoundary, newSite, pooledPath, readSite, resolveSite, writeSite } from '../volumes/site.ts';
+import { isBoundary, newSite, readSite, resolveSite, writeSite } from '../volumes/site.ts';
 import {
+  clearPooled,
   isInside,
   park,
   place as placeAtSite,
@@ -196,10 +197,8 @@ async function pointAt({ sited }: FoundVolume, path: string): Promise<void> {
   await park(sited);
   const site = await readSite(sited.directory);
   if (site !== undefined) await toPool(sited, site);
-  const files = pooledPath(sited.directory, true);
-  if (!(await isVacant(files))) await setAsideInPlace(files, sited.name, sited.pool, sited.pool, basename(path));
   await writeSite(sited.directory, { ...(await newSite(path, 'placed')), isOriginal: true });
-  await removeTree(dirname(files));
+  await clearPooled(sited, path);
 }
 
 /** Whether the data of a volume belongs at its place itself. */

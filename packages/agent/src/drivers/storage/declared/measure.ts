@@ -46,7 +46,7 @@ async function useProblem(
   const guest = await findOtherGuest(layout, full, (other) => other === name);
   if (guest !== undefined)
     return `is also used by the microVM ${guest}: ${type === 'share' ? sharing : 'change its configuration'}`;
-  const host = use === 'exclusive' ? undefined : await hostUseText(full);
+  const host = use === 'exclusive' ? undefined : await hostUseText(full, !path.startsWith('/'));
   if (host === undefined || type !== 'share') return host && `${host}: unmount that`;
   return `${host}: ${sharing}. If it may move with the VM all the same, use --exclusive instead`;
 }

@@ -4,7 +4,7 @@ import { dirname, join, relative } from 'node:path';
 import type { DataPlace } from '@n3x/core/model/volume/data-place';
 import { isBelow, isOnDisk } from '@n3x/core/model/volume/data-place';
 import { isSystemPath } from '@n3x/core/model/volume/place-role';
-import { readFile } from '../../../base/disk.ts';
+import { lstat, readFile } from '../../../base/disk.ts';
 import { unlessGone } from '../../../base/files.ts';
 import { isInMemory } from '../../../base/in-memory.ts';
 import {
@@ -12,14 +12,17 @@ import {
   configuredMounts,
   isOnRemoteMount,
   listMounts,
+  mountOf,
   mountPointsIn,
   throughWidestMount,
+  ZFS_CONTROL,
 } from '../../../base/mounts.ts';
 import { nearestExisting } from '../../host/space.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import { findMissingMount } from '../../microvm/place-state.ts';
 import { readPlacesRecord } from '../../microvm/places-file.ts';
 import { readShareSources } from '../../microvm/virtiofs.ts';
+import { SUBVOLUME_INODE } from '../folders/file-system-snapshot.ts';
 import { runTool } from '../folders/tools.ts';
 import type { Pool } from '../pools/pool.ts';
 import { isBoundary } from '../volumes/site.ts';
@@ -84,9 +87,13 @@ async function findWriter(folder: string): Promise<string | undefined> {
 }
 
 /** Says how the host seems to use a folder, as text that follows the folder's name. */
-export async function hostUseText(folder: string): Promise<string | undefined> {
+export async function hostUseText(folder: string, isInVmDirectory: boolean): Promise<string | undefined> {
   const writer = await findWriter(folder);
   if (writer !== undefined) return `is also written by the program ${writer} of the host`;
+  // Elsewhere, such a mount is usually that of impermanence.
+  const mount = isInVmDirectory ? await mountOf(folder) : undefined;
+  if (mount?.point === folder && mount.root !== '/' && (await lstat(folder)).ino !== SUBVOLUME_INODE)
+    return `is a bind mount of the host's folder ${mount.root}`;
   const bound = (await isBoundary(folder)) ? undefined : await bindMountOf(folder);
   return bound && `is also mounted at ${bound}`;
 }
@@ -95,6 +102,8 @@ export async function hostUseText(folder: string): Promise<string | undefined> {
 export async function siteProblem(layout: Layout, pools: readonly Pool[], path: string): Promise<string | undefined> {
   const smaller = 'share a folder that is only for this guest instead';
   if (isSystemPath(path)) return `leads to ${path}, which belongs to the host's system: ${smaller}`;
+  if (isOnRemoteMount(path, await listMounts()))
+    return 'is on a network file system: if all hosts mount it, name it with `n3xctl vm update VM --shared-storage`';
   const unmounted = await findMissingMount(path);
   if (unmounted !== undefined) return `is on ${unmounted}, which is not mounted: mount it`;
   const real = await realPathOf(path);
@@ -102,7 +111,7 @@ export async function siteProblem(layout: Layout, pools: readonly Pool[], path: 
     if (isBelow(await realPathOf(own), real))
       return `contains ${own}, where n3x keeps the data of other guests: ${smaller}`;
   const inner = [...(await mountPointsIn(path)), ...(await configuredMounts())].find(
-    (one) => one !== path && isBelow(one, path),
+    (one) => one !== path && isBelow(one, path) && !isBelow(one, join(path, ZFS_CONTROL)),
   );
   if (inner !== undefined)
     return `contains the mount point ${inner}, whose files no copy would have: mount that elsewhere, and give the guest a second share for it`;

@@ -11,7 +11,7 @@ import type { FolderSource } from '../pools/readable-folder.ts';
 import { Helper, runHelper } from './confine.ts';
 
 /** The inode of the root of each subvolume of btrfs. */
-const SUBVOLUME_INODE = 256;
+export const SUBVOLUME_INODE = 256;
 
 /** A snapshot of the subvolume or dataset that has a folder. `inside` is the folder's absolute path in it. */
 export const fileSystemSnapshotSchema = z.object({
@@ -87,7 +87,9 @@ export function sourceOf({ type, name, inside }: FileSystemSnapshot): FolderSour
 /** Deletes a snapshot, if it exists. */
 export async function deleteSnapshot({ type, name }: FileSystemSnapshot): Promise<void> {
   const what = `delete the snapshot ${name}`;
-  const destroy = '! zfs list -t snapshot "$0" >/dev/null 2>&1 || zfs destroy -d "$0"';
+  // A pool that is not imported must not count as a snapshot that is gone.
+  const destroy =
+    'zfs list "$(echo "$0" | sed "s,[/@].*,,")" >/dev/null && { ! zfs list "$0" >/dev/null 2>&1 || zfs destroy -d "$0"; }';
   if (type === 'zfs') await runHelper(what, ['run', '/bin/sh', '-c', destroy, name]);
   else if (await exists(name)) await runHelper(what, ['run', 'btrfs', 'subvolume', 'delete', name]);
 }

@@ -4,17 +4,33 @@ import type { RunOptions } from '../../../base/exec.ts';
 import { exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists } from '../../../base/files.ts';
-import { assertNoMounts } from '../../../base/mounts.ts';
+import { assertNoMounts, ZFS_CONTROL } from '../../../base/mounts.ts';
 
 /** Time limit in ms of each program. */
 export const TOOL_MS = 7 * 24 * 3_600_000;
 
 /** What a program says about a file that its guest has deleted or replaced meanwhile. */
 const GONE =
-  /No such file|Not a directory|Is a directory|levels of symbolic|vanished|make way for|non-empty directory|No data available|changed as we read|removed before we read|File shrank|^tar: Exiting|^rsync (?:error|warning): some files/;
+  /No such file|Not a directory|Is a directory|levels of symbolic|vanished|failed verification|make way for|non-empty directory|No data available|changed as we read|removed before we read|File shrank|^tar: Exiting|^rsync (?:error|warning): some files/;
 
 /** The flags with which rsync keeps everything of a file, and looks into no directory that it was not given. */
 export const KEEP_ALL = ['-dlptgoDHAXS', '--numeric-ids', '--modify-window=-1'] as const;
+
+let hasLinkChecks: Promise<boolean> | undefined;
+
+/**
+ * The command for rsync with confined paths. Since 3.5, rsync resolves the links in its arguments itself, and takes
+ * `/proc/PID/cwd` for a path in its own mount namespace. The flag leaves that to the kernel, which follows no link there.
+ */
+export async function rsyncCommand(): Promise<[string, ...string[]]> {
+  hasLinkChecks ??= runTool(['rsync', '--help']).then((help) => help.includes('--insecure-links'));
+  try {
+    return (await hasLinkChecks) ? ['rsync', '--insecure-links'] : ['rsync'];
+  } catch (error) {
+    hasLinkChecks = undefined;
+    throw error;
+  }
+}
 
 export interface ToolOptions extends Pick<RunOptions, 'input' | 'output'> {
   readonly signal?: AbortSignal | undefined;
@@ -49,7 +65,14 @@ export async function runTool(argv: readonly [string, ...string[]], options: Too
       `the disk became full during the copy of a folder: free some space (${said})`,
       true,
     );
-  throw new DriverFailure('HostError', `cannot copy a folder: ${said}`, true);
+  const advice = /xattr.*not permitted|attribute.*not permitted/.test(said)
+    ? ': add CAP_SYS_ADMIN to the CapabilityBoundingSet of n3xd'
+    : '';
+  throw new DriverFailure(
+    'HostError',
+    `cannot copy a folder: ${said.length > 400 ? `${said.slice(0, 200)}…${said.slice(-200)}` : said}${advice}`,
+    true,
+  );
 }
 
 /** Deletes a tree that n3x has made, or has a whole copy of. Node would need a turn of its event loop for each file. */
@@ -85,6 +108,6 @@ export async function copyAttributes(from: string, to: string): Promise<void> {
 
 /** The space in bytes that the files below a path take, on a file system that does not compress. */
 export async function contentBytes(path: string, signal?: AbortSignal): Promise<number> {
-  const argv = ['nice', 'du', '--summarize', '--block-size=1', '--', path] as const;
+  const argv = ['nice', 'du', '--summarize', '--block-size=1', `--exclude=${ZFS_CONTROL}`, '--', path] as const;
   return Number.parseInt(await runTool(argv, { signal, isLive: true }), 10) || 0;
 }

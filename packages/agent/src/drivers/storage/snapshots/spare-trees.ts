@@ -8,8 +8,7 @@ import { syncDirectory } from '../../../base/atomic-file.ts';
 import { rename } from '../../../base/disk.ts';
 import { exists } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
-import { TREE } from '../folders/folder-tree.ts';
-import { removeTree } from '../folders/tools.ts';
+import { deleteTree, TREE } from '../folders/folder-tree.ts';
 import { FolderPart } from './folder-part.ts';
 
 const SPARE = 'spare';
@@ -44,7 +43,7 @@ export class SpareTrees {
   /** Turns the tree of a part that has ended into the spare. */
   async keep(pool: string, part: string): Promise<void> {
     await this.#handOn(pool, part, [TREE]);
-    await removeTree(join(part, TREE));
+    await deleteTree(join(part, TREE));
   }
 
   /** Deletes the trees of a part whose snapshot is going. With `isReusable`, one may stay as the spare. */
@@ -56,7 +55,7 @@ export class SpareTrees {
 
   /** Deletes the trees of a part. */
   async clear(part: string): Promise<void> {
-    for (const name of [TREE, SPARE]) await removeTree(join(part, name));
+    for (const name of [TREE, SPARE]) await deleteTree(join(part, name));
   }
 
   #handOn(pool: string, part: string, names: readonly string[]): Promise<void> {

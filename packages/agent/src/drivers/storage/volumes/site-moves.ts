@@ -5,12 +5,13 @@
 
 import { basename, dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
+import { isBelow } from '@n3x/core/model/volume/data-place';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { lstat, mkdir, openTree, rename, rmdir } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, unlessCode, unlessMissing } from '../../../base/files.ts';
 import { replaceLink } from '../../../base/guarded-files.ts';
-import { mountOf, mountPointsIn, throughWidestMount } from '../../../base/mounts.ts';
+import { mountOf, mountPointsIn, throughWidestMount, ZFS_CONTROL } from '../../../base/mounts.ts';
 import { setAsideInPlace, unusedPath } from '../../../base/set-aside.ts';
 import { findMissingMount, isVacant } from '../../microvm/place-state.ts';
 import { contentBytes, copyAttributes, copyWhole, removeTree, runTool, syncFileSystem } from '../folders/tools.ts';
@@ -60,7 +61,9 @@ export async function copyDurably(from: string, to: string): Promise<void> {
 /** Moves the entries of a directory, except one, into another on the same file system. */
 async function moveEntries(from: string, to: string, except?: string): Promise<void> {
   await using tree = await openTree(from);
-  for await (const entry of tree.children()) if (entry.path !== except && !(entry.name === ZFS_CONTROL && (await mountOf(from))?.type === 'zfs')) await entry.moveInto(to);
+  for await (const entry of tree.children())
+    if (entry.path !== except && !(entry.name === ZFS_CONTROL && (await mountOf(from))?.type === 'zfs'))
+      await entry.moveInto(to);
   for (const directory of [to, from]) await syncDirectory(directory);
 }
 
