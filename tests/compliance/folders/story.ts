@@ -192,6 +192,11 @@ class Run {
   }
 }
 
+/** Drops the lines of an assertion's difference that are the same on both sides. */
+function withoutContext(message: string): string {
+  return message.replace(/^ +'.*\n?/gm, '').slice(0, 4_000);
+}
+
 /** Checks the property between two hosts. The nightly suite multiplies `runs` as it does those of other properties. */
 export async function checkFolderCopies(t: Test, from: Disks, to: Disks, runs: number): Promise<void> {
   const [source, target] = await FolderHost.pair(t, from, to);
@@ -200,7 +205,7 @@ export async function checkFolderCopies(t: Test, from: Disks, to: Disks, runs: n
   // Stories are not shrunk. The guest races with the copy, so a smaller one would often pass by chance.
   for (const [at, story] of (await fc.sample(stories, options)).entries()) {
     const run = new Run(source, target);
-    const problem = await run.play(story).catch((error: unknown) => String(error).slice(0, 4_000));
+    const problem = await run.play(story).catch((error: unknown) => withoutContext(String(error)));
     t.ok(problem === undefined, `story ${at} has ${run.crashes} crashes`, {
       problem,
       story: JSON.stringify(story, (_, value) => (value?.[0]?.kind ? `${value.length} changes` : value)),
