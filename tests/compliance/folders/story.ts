@@ -117,7 +117,7 @@ class Run {
   async #checkKept(): Promise<void> {
     for (const [host, kept] of this.#kept)
       for (const [id, files] of kept)
-        strictEqual(await host.snapshot(id), files, `${id} on the ${host === this.#source ? 'source' : 'target'}`);
+        assertSame(await host.snapshot(id), files, `${id} on the ${host === this.#source ? 'source' : 'target'}`);
   }
 
   /** Takes a snapshot as the cluster orders it: again after each failure. Returns the folder at its moment. */
@@ -185,16 +185,18 @@ class Run {
       await perform({ volume: { type: 'restore', volume, from, ...flags } }, inArrival);
     }
     await perform({ start: [volume] }, inStart);
-    strictEqual(describeFolder(target.folder), wanted, `the folder after the ${ending}`);
+    assertSame(describeFolder(target.folder), wanted, `the folder after the ${ending}`);
     target.change(last);
     target.disk.sh('find . -type f -exec truncate -s 3 {} +', target.folder);
     await this.#checkKept();
   }
 }
 
-/** Drops the lines of an assertion's difference that are the same on both sides. */
-function withoutContext(message: string): string {
-  return message.replace(/^ +'.*\n?/gm, '').slice(0, 4_000);
+/** Node's own difference ends after 10,000 characters. */
+function assertSame(found: string | undefined, wanted: string | undefined, what: string): void {
+  const linesOf = (text = 'nothing') => new Set(text.split('\n'));
+  const only = (one?: string, other?: string) => [...linesOf(one).difference(linesOf(other))].join('\n');
+  if (found !== wanted) throw new Error(`${what} has:\n${only(found, wanted)}\ninstead of:\n${only(wanted, found)}`);
 }
 
 /** Checks the property between two hosts. The nightly suite multiplies `runs` as it does those of other properties. */
@@ -205,7 +207,7 @@ export async function checkFolderCopies(t: Test, from: Disks, to: Disks, runs: n
   // Stories are not shrunk. The guest races with the copy, so a smaller one would often pass by chance.
   for (const [at, story] of (await fc.sample(stories, options)).entries()) {
     const run = new Run(source, target);
-    const problem = await run.play(story).catch((error: unknown) => withoutContext(String(error)));
+    const problem = await run.play(story).catch((error: unknown) => String(error).slice(0, 4_000));
     t.ok(problem === undefined, `story ${at} has ${run.crashes} crashes`, {
       problem,
       story: JSON.stringify(story, (_, value) => (value?.[0]?.kind ? `${value.length} changes` : value)),
