@@ -13,8 +13,19 @@ export const TOOL_MS = 7 * 24 * 3_600_000;
 const GONE =
   /No such file|Not a directory|Is a directory|levels of symbolic|vanished|failed verification|make way for|non-empty directory|No data available|changed as we read|removed before we read|File shrank|^tar: Exiting|^rsync (?:error|warning): some files/;
 
-/** The flags with which rsync keeps everything of a file, and looks into no directory that it was not given. */
-export const KEEP_ALL = ['-dlptgoDHAXS', '--numeric-ids', '--modify-window=-1'] as const;
+/**
+ * The flags with which rsync keeps everything of a file, and looks into no directory that it was not given. With a filter for
+ * extended attributes, it copies ACLs as such. Its own `-A` can lose the rights of a directory's group. The filter leaves
+ * out what only one type of file system has.
+ */
+export const KEEP_ALL = [
+  '-dlptgoDHXS',
+  '--numeric-ids',
+  '--modify-window=-1',
+  '--filter=-x btrfs.*',
+  '--filter=-x system.nfs4*',
+  '--filter=-x trusted.SGI_*',
+] as const;
 
 let hasLinkChecks: Promise<boolean> | undefined;
 
