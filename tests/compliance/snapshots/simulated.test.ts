@@ -68,7 +68,7 @@ function hosts(seed: number, can: 'instant' | 'copy'): PoolHosts {
       snapshot: (action) => act((token) => ports.snapshots.perform(token, action)),
       write: async (volume, epoch) => {
         volumes.open([{ ...volume, writer: 0 }], epoch);
-        volumes.write([volume]);
+        volumes.write([{ ...volume, writer: 0 }]);
       },
       run: async (used) => {
         const attached = used.map((volume) => ({ ...volume, writer: 1 }));

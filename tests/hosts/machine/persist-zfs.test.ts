@@ -58,4 +58,5 @@ await tryPersist(t, {
   replicate: '1m',
   limitMs: COMMAND_MS,
   pauseMs: 3_000,
+  isSlow: true,
 });

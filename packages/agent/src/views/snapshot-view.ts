@@ -12,6 +12,7 @@ import { isPending, type Snapshot, snapshotIndex } from '@n3x/core/model/snapsho
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { createdIndexOf, holdsFiles, type StoredVolume } from '@n3x/core/model/volume/volume';
+import { parkedPaths } from '@n3x/core/notes/parked';
 import { copiesFields } from './warning-view.ts';
 
 /** Lists the hosts that are taking, hold (`whole`), have lost or are copying the snapshot. */
@@ -133,6 +134,7 @@ export function replacedView(state: ClusterState, volume: StoredVolume): Replace
     ...(untilMs !== undefined && { untilMs }),
     ...(successor && { successor }),
     ...(holdsFiles(fsType) && { isShare: true }),
+    ...(fsType === 'folder' && { folderPaths: parkedPaths(state, volume) }),
   };
 }
 

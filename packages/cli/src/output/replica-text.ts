@@ -131,10 +131,15 @@ export function replacedCommands(uid: string, volumes: readonly ReplacedView[], 
     '  to read it',
     `n3xctl vm create ${project}rescue --volume name=old,from=${uid},mount=/old,keep`,
   ];
-  const ofShare: Field = ['  to read a share', `on its host: mount -o loop,ro,norecovery POOL/${uid}/volume.img /mnt`];
+  const ofShares = volumes.flatMap(({ isShare, folderPaths, uid: share }): Field[] => {
+    const command = folderPaths
+      ? `ls -d ${folderPaths.join(' ')} 2>/dev/null`
+      : `mount -o loop,ro,norecovery POOL/${share}/volume.img /mnt`;
+    return isShare ? [['  to read a share', `on its host: ${printable(command)}`]] : [];
+  });
   return [
     ...(disk === undefined ? [] : [ofDisk]),
-    ...(volumes.some(({ isShare }) => isShare) ? [ofShare] : []),
+    ...ofShares.slice(0, 1),
     ['  to go back', disk?.uid === uid ? reattachCommands(disk) : undefined],
     volumes.length > 1
       ? ['  to delete all', `n3xctl volume prune ${prune}`]

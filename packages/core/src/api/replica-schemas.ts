@@ -58,6 +58,8 @@ export const replacedViewSchema = z.object({
   successor: z.object({ uid: z.string(), host: z.string().nullable(), mountPoint: z.string().nullable() }).optional(),
   /** Set if it holds a share (a folder that the guest mounts), which cannot be the disk of a guest. */
   isShare: z.literal(true).optional(),
+  /** For a folder: patterns of the shell for the paths at which its host may keep the files. */
+  folderPaths: z.array(z.string()).optional(),
 });
 /** A volume that a failover or a restore has replaced. */
 export type ReplacedView = z.infer<typeof replacedViewSchema>;

@@ -51,7 +51,7 @@ function causeOf(state: ClusterState, vm: Vm, kind: Kind, places: readonly DataP
         advice: `Then run \`${adopt}\`.`,
       };
     case 'pinned': {
-      const advice = `No option closes this while they do. Afterwards, run \`${adopt} PATH --exclusive\`.`;
+      const advice = `No option closes this while they do. Afterwards, run \`${adopt} ${places.map(({ path }) => pastedWord(path)).join(' ')} --exclusive\`.`;
       return { code: 'FolderShared', message: `the host or another guest also uses ${named}`, advice };
     }
     case 'remote': {

@@ -22,15 +22,17 @@ import {
   serves,
   unsavedPlaces,
 } from '../model/volume/vm-data.ts';
+import { parkedNotes } from './parked.ts';
 
 /**
  * Returns a note, for a VM that is being deleted, on the data that n3x did not create and therefore does not delete.
  */
 export function leftDataNotes(state: ClusterState, vm: Vm | undefined): Note[] {
   const host = state.host(vm?.assignment?.hostId)?.name ?? vm?.home?.host;
-  if (vm === undefined || host === undefined || unsavedPlaces(vm).length === 0) return [];
+  if (vm === undefined || host === undefined) return [];
+  if (unsavedPlaces(vm).length === 0) return parkedNotes(state, vm);
   const message = `n3x does not delete ${dataPlacesText(unsavedPlaces(vm))}. It sets aside what is in the directory of ${vm.name}: see \`n3xctl host orphans ${host}\``;
-  return [{ code: 'DataStays', message }];
+  return [{ code: 'DataStays', message }, ...parkedNotes(state, vm)];
 }
 
 /**

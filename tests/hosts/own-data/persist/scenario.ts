@@ -8,6 +8,7 @@ import type { Lab } from '../../lab.ts';
 import { pidOn } from '../wiki.ts';
 import { advanceOn, createPersistMicrovm, IMAGE, MOUNT_POINT, type Records, recordsOn, SHARE } from './guest.ts';
 
+const SIDE_STEPS = /boots in a test|a mount point/;
 const FOREIGN = 'not-from-n3x';
 /** What `vm show` says about a folder, by the type of its file system. */
 const WAYS: Readonly<Record<string, RegExp>> = { btrfs: /a btrfs snapshot/, zfs: /a ZFS snapshot/ };
@@ -31,6 +32,8 @@ export interface Stage {
   /** The limit of each command and wait, and a further pause between two looks, in ms. */
   readonly limitMs: number;
   readonly pauseMs: number;
+  /** Set to leave out the steps that do not depend on the file system. */
+  readonly isSlow?: boolean;
 }
 
 class Scene {
@@ -173,6 +176,26 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
     t.match(await stage.ctl('vm show wiki'), way);
   },
 
+  async 'its backup boots in a test, which leaves its data alone'(t, scene) {
+    const before = await scene.identity();
+    await scene.stage.ctl('backup test wiki --to n1');
+    await scene.advance();
+    t.same(await scene.identity(), before);
+  },
+
+  async 'a mount point in its share ends a move, and it runs on'(t, scene) {
+    const { n1 } = scene;
+    await scene.sh(n1, `mkdir ${SHARE}/sub; mount -t tmpfs sub ${SHARE}/sub`);
+    const { code, stderr } = await n1.run(['n3xctl', '--timeout=10m', 'vm', 'migrate', 'wiki', '--to=n2', '--wait'], {
+      timeoutMs: scene.stage.limitMs,
+    });
+    t.not(code, 0);
+    t.match(stderr, `${SHARE}/sub is a mount point`);
+    await scene.running('wiki runs on n1 again', ({ hostName }) => hostName === 'n1');
+    await scene.booted(t);
+    await scene.sh(n1, `umount ${SHARE}/sub; rmdir ${SHARE}/sub`);
+  },
+
   async 'it is restored in place'(t, scene) {
     const pid = await pidOn(scene.host);
     await scene.stage.ctl('backup restore wiki --in-place --yes');
@@ -230,6 +253,7 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
 export async function tryPersist(t: Test, stage: Stage): Promise<void> {
   const scene = new Scene(stage);
   for (const [name, step] of Object.entries(STEPS)) {
+    if (stage.isSlow === true && SIDE_STEPS.test(name)) continue;
     await t.test(name, { timeout: 4 * stage.limitMs }, (t) => step(t, scene));
     if (t.passing()) continue;
     for (const host of stage.lab.hosts) {

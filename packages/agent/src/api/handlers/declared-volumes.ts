@@ -97,7 +97,7 @@ export async function adoptOwnData(
     for (; state.vm(name)?.volumeTransfer?.isInPlace === true; state = call.stateNow()) {
       if (call.signal.aborted || performance.now() > deadline)
         throw new N3xError('N3X_CONFLICT', `the data of VM ${name} is still becoming volumes: try again`, {
-          details: { name },
+          details: { name, isTransferring: true },
         });
       await sleep(POLL_MS / 5);
     }

@@ -21,6 +21,7 @@ import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { nameInProject, vmNameIn } from '../../sdk/requests/project-name.ts';
 import { formatBytes } from '../../sdk/texts/memory.ts';
 import { startProgress } from '../../terminal/progress.ts';
+import { afterTakeOver } from '../../wait/transfer-wait.ts';
 import { ByteReader } from '../import/byte-reader.ts';
 import { type Flags, newVmFields } from './flags.ts';
 import { waitForJob } from './jobs.ts';
@@ -50,11 +51,9 @@ async function download(
   write: (bytes: Uint8Array) => Promise<unknown>,
 ) {
   const { client, terminal } = context;
-  const started = await client.call('exportVm', {
-    deadline: context.requestDeadline(),
-    params: { name },
-    body: { quiesce },
-  });
+  const started = await afterTakeOver(context, name, () =>
+    client.call('exportVm', { deadline: context.requestDeadline(), params: { name }, body: { quiesce } }),
+  );
   context.warn(started.notes);
   const progress = startProgress(terminal.stderr, context.hidesProgress);
   let bytes = 0;

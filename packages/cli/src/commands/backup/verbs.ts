@@ -8,6 +8,7 @@ import { backupTable, jobLine } from '../../output/backup-text.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { vmNameIn } from '../../sdk/requests/project-name.ts';
 import { showList } from '../../verbs/listing.ts';
+import { afterTakeOver } from '../../wait/transfer-wait.ts';
 import { type Flags, newVmFields } from './flags.ts';
 import { projectQuery, waitForJob } from './jobs.ts';
 import { restoreAll } from './restore-all.ts';
@@ -43,7 +44,9 @@ function backupSelection(context: Context, [backup = '']: readonly string[], { t
 /** `backup create VM`. */
 export function now(context: Context, [name = '']: readonly string[], flags: Flags): Promise<void> {
   const body = { target: flags.target, quiesce: flags.quiesce, full: flags.full };
-  return runJob(context, flags, () => context.call('createBackup', { params: { name }, body }));
+  return runJob(context, flags, () =>
+    afterTakeOver(context, name, () => context.call('createBackup', { params: { name }, body })),
+  );
 }
 
 /** `backup list [VM]`. It shows what it has found, and fails if a target could not be read. */

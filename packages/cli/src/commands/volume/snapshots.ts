@@ -15,6 +15,7 @@ import { showList } from '../../verbs/listing.ts';
 import { volumeRef } from '../../verbs/volume-reference.ts';
 import { type WaitFlag, waitForHosts } from '../../wait/hosts-wait.ts';
 import { waitForSnapshot } from '../../wait/snapshot-wait.ts';
+import { afterTakeOver } from '../../wait/transfer-wait.ts';
 import { waitDeadlines } from '../../wait/vm-wait.ts';
 import type { ConsentFlags } from './verbs.ts';
 
@@ -58,14 +59,16 @@ export function create(context: Context, [ref = '', name]: readonly string[], fl
 /** `vm snapshot VM [NAME]`. */
 export function createOfVm(context: Context, [vm = '', name]: readonly string[], flags: CreateFlags): Promise<void> {
   return takeSnapshot(context, name, flags, (request) =>
-    context.call('snapshotVm', { ...request, params: { name: vm } }).catch((error: unknown) => {
-      const isMissing = error instanceof N3xError && error.code === ERROR_CODES.notFound;
-      // The user probably typed `vm snapshot list`, which is read as a snapshot of a VM named `list`.
-      if (isMissing && /(^|\.)(ls|list)$/.test(vm)) {
-        throw new UsageError(`there is no VM ${vm}: to list snapshots, use \`n3xctl snapshot list\``);
-      }
-      throw error;
-    }),
+    afterTakeOver(context, vm, () => context.call('snapshotVm', { ...request, params: { name: vm } })).catch(
+      (error: unknown) => {
+        const isMissing = error instanceof N3xError && error.code === ERROR_CODES.notFound;
+        // The user probably typed `vm snapshot list`, which is read as a snapshot of a VM named `list`.
+        if (isMissing && /(^|\.)(ls|list)$/.test(vm)) {
+          throw new UsageError(`there is no VM ${vm}: to list snapshots, use \`n3xctl snapshot list\``);
+        }
+        throw error;
+      },
+    ),
   );
 }
 

@@ -58,7 +58,7 @@ export function volumeProblem(
   const { uid, name, writer } = volume;
   if (found === undefined) {
     const at = volume.declared?.path.startsWith('/') ? ` at ${volume.declared.path}` : '';
-    const message = `volume ${name} (${uid}) is missing on ${host}, which should have its data${at}: bring its disk back, or, ${recreateAdvice(vm, name)}`;
+    const message = `volume ${name} (${uid}) is missing on ${host}, which should have its data${at}: bring ${at === '' ? 'its disk' : 'that'} back, or, ${recreateAdvice(vm, name)}`;
     return { phase: 'failed', reason: 'VolumeMissing', message };
   }
   if (found.epoch < writer) {

@@ -194,7 +194,17 @@ export function requestSnapshot(tx: Transaction, request: SnapshotRequest): Verd
     parts: volumes.map((volume) => {
       const { uid, name, pool, fsType, madeAs } = volume;
       const sizeMib = copyMib(volume);
-      return { uid, line: lineOf(volume), name, pool, sizeMib, fsType, ...(madeAs === undefined ? {} : { madeAs }) };
+      const leftOut = volume.declared?.isShared && request.purpose !== 'backup' && { isLeftOut: true as const };
+      return {
+        uid,
+        line: lineOf(volume),
+        name,
+        pool,
+        sizeMib,
+        fsType,
+        ...(madeAs === undefined ? {} : { madeAs }),
+        ...leftOut,
+      };
     }),
     holders: [],
     targets: [],

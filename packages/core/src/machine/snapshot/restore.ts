@@ -79,7 +79,8 @@ export function replacements(
 ): Replacement[] {
   return volumes.flatMap((old, position) => {
     const part = partOf(snapshot, old);
-    if (part === undefined) return [];
+    // A folder that others use, or did at the snapshot, stays as it is.
+    if (part === undefined || part.isLeftOut === true || old.declared?.isShared === true) return [];
     // Drop the fields that describe the old volume's image.
     const { former: _f, usedBytes: _u, problem: _p, growing: _g, missing: _m, mirror: _r, way: _w, ...kept } = old;
     const next: VmVolume = {
@@ -189,6 +190,11 @@ function planInPlace(
   const overQuota = dataQuotaRefusal(tx.state, snapshot.vm, failed, { adds: { diskMib } });
   if (overQuota !== undefined) return overQuota;
   const replaced = replacements(tx.index, snapshot, volumes, host);
+  if (replaced.length === 0 && volumes.some(({ fsType }) => fsType === 'folder'))
+    return no(
+      ERROR_CODES.refused,
+      `snapshot ${snapshot.name} replaces no folder that others use, or did then: get its files from a backup`,
+    );
   // Each new volume takes over the reserved space of the old one. No guest writes to a replaced volume, so only its
   // data counts.
   const extraSpace = volumes.map((volume) => {

@@ -44,6 +44,8 @@ export const snapshotPartSchema = z.strictObject({
   fsType: fileSystemSchema,
   /** The name in its file system's label, if the volume was renamed since. */
   madeAs: nameSchema.optional(),
+  /** Set for a shared folder, whose files only backups have. */
+  isLeftOut: z.literal(true).optional(),
   /** MiB of data in it. Absent until it was taken, and if an early release took it. */
   usedMib: z.int().min(0).optional(),
 });

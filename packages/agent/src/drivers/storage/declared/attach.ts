@@ -30,6 +30,7 @@ import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { isBoundary, newSite, readSite, resolveSite, writeSite } from '../volumes/site.ts';
 import {
   clearPooled,
+  findMountIn,
   isInside,
   park,
   place as placeAtSite,
@@ -74,6 +75,9 @@ async function isSecondName(path: string, { image }: FoundVolume): Promise<boole
 async function vacate({ store }: DeclaredHost, volume: FoundVolume): Promise<void> {
   await store.change(volume, async (found) => {
     if (found.stamp.fsType === 'share') await unmountShare(found.image);
+    // A move is refused for such a folder, and its VM then starts here again.
+    if (found.site?.isInVmDirectory !== true && found.site !== undefined && (await findMountIn(found.site.path)))
+      return;
     if (store.vacates(found) && !(await store.isUsedByOthers(found))) await park(found.sited);
   });
 }
@@ -197,7 +201,7 @@ async function pointAt({ sited }: FoundVolume, path: string): Promise<void> {
   await park(sited);
   const site = await readSite(sited.directory);
   if (site !== undefined) await toPool(sited, site);
-  await writeSite(sited.directory, { ...(await newSite(path, 'placed')), isOriginal: true });
+  await writeSite(sited.directory, { ...(await newSite(sited.uid, path, 'placed')), isOriginal: true });
   await clearPooled(sited, path);
 }
 

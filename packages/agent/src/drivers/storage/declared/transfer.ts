@@ -95,8 +95,8 @@ async function checkPoolRoom(driver: PoolDriver, bytes: number): Promise<void> {
 type Adoption = Extract<VolumeAction, { type: 'adopt' }>;
 
 /** Makes the data at a path that of the volume in a directory. */
-async function adoptSite(directory: string, path: string, place: string): Promise<void> {
-  const site = await newSite(path, 'placed');
+async function adoptSite(uid: string, directory: string, path: string, place: string): Promise<void> {
+  const site = await newSite(uid, path, 'placed');
   await writeSite(directory, { ...site, isOriginal: true, ...(!place.startsWith('/') && { isInVmDirectory: true }) });
 }
 
@@ -118,7 +118,7 @@ async function adoptImage(
     if ((await lstat(image)).ino !== ino) throw new FileRefused(path, 'was replaced meanwhile');
     await closeToOthers(image);
   } else if (isFile && (isInPlace || place.startsWith('/'))) {
-    await adoptSite(directory, path, place);
+    await adoptSite(volume.uid, directory, path, place);
     await symlink(path, image);
   } else {
     assert(isInPlace !== true, 'the guest is stopped for a copy');
@@ -162,7 +162,7 @@ export async function adoptPlace({ layout, store }: DeclaredHost, action: Adopti
     if (action.isInPlace)
       await changePlacesRecord(layout, vm, { attached: [...others, attachmentOf({ ...volume, declared })] });
     if (fsType !== 'folder') return await adoptImage(action, path, driver, directory);
-    await adoptSite(directory, path, declared.path);
+    await adoptSite(volume.uid, directory, path, declared.path);
     return await measureFolder(directory, path);
   });
 }

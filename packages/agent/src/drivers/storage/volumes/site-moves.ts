@@ -22,6 +22,7 @@ import { identityOf, isBoundary, isPooled, locate, newSite, pooledPath, readSite
 
 /** A volume that has, or gets, a site. */
 export interface Sited {
+  readonly uid: string;
   readonly directory: string;
   /** The directory of its pool. */
   readonly pool: string;
@@ -180,12 +181,17 @@ export async function requireMounted(path: string): Promise<void> {
     throw new DriverFailure('VolumeMissing', `${path} is on ${missing}, which is not mounted: mount it`, true);
 }
 
+/** A mount point in a folder. */
+export async function findMountIn(path: string): Promise<string | undefined> {
+  return (await mountPointsIn(path)).find((point) => point !== path && !isBelow(point, join(path, ZFS_CONTROL)));
+}
+
 /** Rejects if a file system is mounted in a folder. No copy would have its files. */
 export async function refuseMountsIn(path: string): Promise<void> {
-  const inner = (await mountPointsIn(path)).find((point) => point !== path && !isBelow(point, join(path, ZFS_CONTROL)));
+  const inner = await findMountIn(path);
   if (inner === undefined) return;
   const message = `${inner} is a mount point in the folder ${path}, and no copy would have its files: unmount it, and give the guest a second share for it`;
-  throw new DriverFailure('Unsupported', message, false);
+  throw new DriverFailure('Unsupported', message, true);
 }
 
 /** Clears the pool of files that are not those at the site of a folder. They would count as its data once it is parked. */
@@ -200,10 +206,11 @@ export async function clearPooled({ directory, name, pool }: Sited, path: string
 export async function stashData(volume: Sited): Promise<Site | undefined> {
   let site = await settleSite(volume);
   if (site?.state === 'placed' && (await locate(volume.directory, site, volume.isFolder)) !== undefined) {
-    await refuseMountsIn(site.path);
+    // The VM's directory is about to go, so there a mount point is renamed with its folder.
+    if (site.isInVmDirectory !== true || (await isBoundary(site.path))) await refuseMountsIn(site.path);
     if (volume.isFolder) await clearPooled(volume, site.path);
     // The path may have become a dataset or a subvolume since.
-    const { stash } = await newSite(site.path, 'parking');
+    const { stash } = await newSite(volume.uid, site.path, 'parking');
     const parking = { ...site, stash, state: 'parking', mtimeNs: await modifiedAt(site.path) } as const;
     site = await finishParking(volume, await writeSite(volume.directory, parking));
   }
@@ -241,7 +248,7 @@ export async function place(volume: Sited, path: string, marks: Pick<Site, 'isIn
   const before = await settleSite(volume);
   assert(before?.state !== 'placed', 'a volume is parked before it is placed');
   const next = {
-    ...(await newSite(path, 'parked')),
+    ...(await newSite(volume.uid, path, 'parked')),
     isOriginal: before?.isOriginal,
     ...marks,
   } as const;

@@ -86,9 +86,9 @@ export async function isBoundary(path: string): Promise<boolean> {
   return found.dev !== (await stat(dirname(path))).dev || (await mountOf(path))?.point === path;
 }
 
-/** A new site at a path. */
-export async function newSite(path: string, state: Site['state']): Promise<Site> {
-  const name = `.n3x-${randomBytes(6).toString('hex')}`;
+/** A new site of a volume. Other clusters may have used its uid, so the name of its stash goes on. */
+export async function newSite(uid: string, path: string, state: Site['state']): Promise<Site> {
+  const name = `.n3x-${uid}-${randomBytes(4).toString('hex')}`;
   const found = await unlessMissing(lstat(path));
   const stash = join((await isBoundary(path)) ? path : dirname(path), name);
   return { format: 1, path, stash, state, ...(found && state === 'placed' && { identity: identityOf(found) }) };

@@ -62,7 +62,7 @@ export async function readVolume(at: VolumeDirectory): Promise<FoundVolume | und
   const isFolder = stamp.fsType === 'folder';
   const image = join(directory, IMAGE_FILE);
   const path = isFolder || site !== undefined ? await unlessMissing(locate(directory, site, isFolder)) : image;
-  const sited = { directory, pool: at.poolPath, name: stamp.name, isFolder };
+  const sited = { uid, directory, pool: at.poolPath, name: stamp.name, isFolder };
   const found = { uid, pool, epoch: stamp.epoch, image, stamp, directory, driver, site, sited };
   const folder = stamp.fsType === 'share' ? await mountPointOf(image) : isFolder ? path : undefined;
   if (folder !== undefined) {

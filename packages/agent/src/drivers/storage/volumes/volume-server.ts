@@ -9,6 +9,7 @@ import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volumes/serving
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { NodeId } from '@n3x/core/raft/types';
+import { DriverFailure } from '../../../base/failure.ts';
 import type { Pace } from '../../../base/pace.ts';
 import { CopyChannel, IDLE_TIMEOUT_MS } from '../copy/copy-channel.ts';
 import { decode, encode, KIND, type LiveLink, MAX_QUESTION_BYTES, type Opening } from '../copy/range-frames.ts';
@@ -67,7 +68,9 @@ class Refusal extends Error {
 async function readable({ directory, driver, fsType, files: path }: FoundVolume): Promise<PooledImage> {
   if (fsType !== 'folder') return { directory, driver };
   if (path === undefined) throw new Refusal('its folder is being moved', true);
-  await refuseMountsIn(path);
+  await refuseMountsIn(path).catch((error: unknown) => {
+    throw error instanceof DriverFailure ? new Refusal(error.message, false) : error;
+  });
   const fingerprint = await siteFingerprint(directory);
   const folder: ReadableFolder = {
     source: async () => ({ path }),
