@@ -85,7 +85,10 @@ export async function save(work: Work, action: BackupActionOf<'save'>): Promise<
   const folderBytes = folders.reduce((sum, { sizeMib, dataMib = sizeMib }) => sum + dataMib * MIB, 0);
   const key = randomBytes(8).toString('hex');
   const ended = new AbortController();
-  let foldersSaved = Promise.resolve(0);
+  // Each run of restic takes long to open the repository, so the folders do not wait for those that plan the images.
+  const folderUpload = { restic: restic.until(ended.signal), manifest, facts, key, count: work.count };
+  const foldersSaved = saveFolders(work, action, folderUpload);
+  void Promise.allSettled([foldersSaved]);
   const uploaded = await upload({
     restic,
     manifest,
@@ -94,17 +97,7 @@ export async function save(work: Work, action: BackupActionOf<'save'>): Promise<
     snapshot: snapshot?.id,
     parent: parent?.base && { id: parent.id, base: parent.base.id },
     images: (sinceBase) => imagesOf(work, snapshot, sinceBase ? parent?.base : undefined),
-    async prepare() {
-      await keepReserve(restic);
-      foldersSaved = saveFolders(work, action, {
-        restic: restic.until(ended.signal),
-        manifest,
-        facts,
-        key,
-        count: work.count,
-      });
-      void Promise.allSettled([foldersSaved]);
-    },
+    prepare: () => keepReserve(restic),
     finalTags: () => foldersSaved.then(() => (folders.length === 0 ? [] : [`n3x-parts=${key}/${folders.length}`])),
     count: work.count,
     expect: (bytes) => work.expect(bytes + folderBytes),

@@ -40,7 +40,7 @@ let
         set -eu
         trap 'exit 0' TERM
         rm -f ${socket}
-        /usr/lib/qemu/virtiofsd --socket-path=${socket} --socket-group=kvm -o source="$(realpath ${share.source})" -o sandbox=chroot &
+        /usr/lib/qemu/virtiofsd --socket-path="$PWD/${socket}" --socket-group=kvm -o source="$(realpath ${share.source})" -o sandbox=chroot &
         until [ "$(stat -c %G ${socket} 2>/dev/null)" = kvm ]; do
           kill -0 $!
           sleep 0.1

@@ -183,19 +183,6 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
     t.same(await scene.identity(), before);
   },
 
-  async 'a mount point in its share ends a move, and it runs on'(t, scene) {
-    const { n1 } = scene;
-    await scene.sh(n1, `mkdir ${SHARE}/sub; mount -t tmpfs sub ${SHARE}/sub`);
-    const { code, stderr } = await n1.run(['n3xctl', '--timeout=10m', 'vm', 'migrate', 'wiki', '--to=n2', '--wait'], {
-      timeoutMs: scene.stage.limitMs,
-    });
-    t.not(code, 0);
-    t.match(stderr, `${SHARE}/sub is a mount point`);
-    await scene.running('wiki runs on n1 again', ({ hostName }) => hostName === 'n1');
-    await scene.booted(t);
-    await scene.sh(n1, `umount ${SHARE}/sub; rmdir ${SHARE}/sub`);
-  },
-
   async 'it is restored in place'(t, scene) {
     const pid = await pidOn(scene.host);
     await scene.stage.ctl('backup restore wiki --in-place --yes');
@@ -247,6 +234,19 @@ const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> 
     t.same(await scene.identity(), before, 'the return does not disturb the guest');
     t.same(stage.lab.watch.violations, []);
   },
+
+  async 'a mount point in its share ends a move, and it runs on'(t, scene) {
+    const { n1, host } = scene;
+    await scene.sh(host, `mkdir ${SHARE}/sub; mount -t tmpfs sub ${SHARE}/sub`);
+    const { code, stderr } = await n1.run(['n3xctl', '--timeout=10m', 'vm', 'migrate', 'wiki', '--wait'], {
+      timeoutMs: scene.stage.limitMs,
+    });
+    t.not(code, 0);
+    t.match(stderr, `${SHARE}/sub is a mount point`);
+    await scene.running('wiki runs there again', ({ hostName }) => hostName === host.name);
+    await scene.booted(t);
+    await scene.sh(host, `umount ${SHARE}/sub; rmdir ${SHARE}/sub`);
+  },
 };
 
 /** Each step builds on those before it, so this ends at the first one that fails. */
@@ -254,12 +254,15 @@ export async function tryPersist(t: Test, stage: Stage): Promise<void> {
   const scene = new Scene(stage);
   for (const [name, step] of Object.entries(STEPS)) {
     if (stage.isSlow === true && SIDE_STEPS.test(name)) continue;
-    await t.test(name, { timeout: 4 * stage.limitMs }, (t) => step(t, scene));
-    if (t.passing()) continue;
-    for (const host of stage.lab.hosts) {
-      const { stdout } = await host.run(['journalctl', '--unit=n3xd', '--output=cat']);
-      t.comment(`${host.name}:\n${stdout}`);
-    }
-    return;
+    await t.test(name, { timeout: 4 * stage.limitMs }, (t) =>
+      step(t, scene).catch(async (error: unknown) => {
+        for (const host of stage.lab.hosts) {
+          const journal = await host.run(['journalctl', '--lines=60', '--output=cat']).catch(() => undefined);
+          t.comment(`${host.name}:\n${journal?.stdout}`);
+        }
+        throw error;
+      }),
+    );
+    if (!t.passing()) return;
   }
 }

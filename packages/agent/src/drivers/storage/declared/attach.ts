@@ -187,6 +187,8 @@ export async function checkArrival(host: DeclaredHost, vm: DriverVm): Promise<vo
   if (vm.made === undefined || (await readPlacesRecord(host.layout, vm.name)).places !== undefined) return;
   for (const volume of await declaredOf(host.layout, vm)) {
     if (!volume.declared.path.startsWith('/') || volume.declared.isShared === true) continue;
+    // After a failed move, a VM comes back to its data.
+    if ((await host.store.find(volume))?.site !== undefined) continue;
     const directory = await nearestExisting(await checkSite(host, vm.name, volume));
     const isElsewhere =
       (await mountOf(directory))?.device !==

@@ -29,7 +29,17 @@ async function commandFor(args: readonly string[]): Promise<[string, ...string[]
   if ((await mayMount) || !(await exists('/run/systemd/system'))) return command;
   // Each `$` is doubled, because systemd would expand variables in each word.
   const words = command.map((word) => word.replaceAll('$', '$$$$'));
-  return [...IN_UNIT, '--wait', '--pipe', `--setenv=PATH=${env['PATH']}`, '--setenv=LC_ALL=C', '--', ...words];
+  // The default description is the command, whose line breaks make the unit's file unreadable at a reload.
+  return [
+    ...IN_UNIT,
+    '--description=n3x: work on a folder',
+    '--wait',
+    '--pipe',
+    `--setenv=PATH=${env['PATH']}`,
+    '--setenv=LC_ALL=C',
+    '--',
+    ...words,
+  ];
 }
 
 /** A run of the script that waits for its input. Disposing of it ends that input, and so does the end of n3xd. */

@@ -45,7 +45,8 @@ async function tryRename(from: string, to: string): Promise<boolean> {
 export async function copyDurably(from: string, to: string): Promise<void> {
   const partial = `${to}.partial`;
   await removeTree(partial);
-  const source = await mountOf(from);
+  // A confined path has no mount in this namespace.
+  const source = await unlessMissing(mountOf(from));
   const sharesBlocks = source?.type === 'btrfs' && source.device === (await mountOf(dirname(to)))?.device;
   if (!sharesBlocks) await requireRoomIn(dirname(to), await contentBytes(from), `the copy of ${from}`);
   try {
