@@ -27,7 +27,7 @@ import { runTool } from '../folders/tools.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { requireRoomIn } from '../pools/directory-room.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
-import { isBoundary, newSite, readSite, resolveSite, writeSite } from '../volumes/site.ts';
+import { isBoundary, isPooled, newSite, readSite, resolveSite, writeSite } from '../volumes/site.ts';
 import {
   clearPooled,
   findMountIn,
@@ -188,7 +188,8 @@ export async function checkArrival(host: DeclaredHost, vm: DriverVm): Promise<vo
   for (const volume of await declaredOf(host.layout, vm)) {
     if (!volume.declared.path.startsWith('/') || volume.declared.isShared === true) continue;
     // After a failed move, a VM comes back to its data.
-    if ((await host.store.find(volume))?.site !== undefined) continue;
+    const found = await host.store.find(volume);
+    if (found?.site !== undefined && !(await isPooled(found.directory, found.sited.isFolder))) continue;
     const directory = await nearestExisting(await checkSite(host, vm.name, volume));
     const isElsewhere =
       (await mountOf(directory))?.device !==

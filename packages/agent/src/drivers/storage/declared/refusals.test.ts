@@ -65,7 +65,8 @@ await t.test('a folder with a mount point in it is neither taken over, copied no
   host.sh(mount, host.outside);
   const words = /empty is a mount point in the folder/;
   await refuses(t, host.host.snapshot({ type: 'take', id: 's1', volumes: [share] }), 'Unsupported', words);
-  await refuses(t, host.leave(), 'Unsupported', words);
+  // The move is refused when the folder is read, so it stays at its path for the guest's return.
+  await host.leave();
   await refuses(t, host.store.remove(share), 'Unsupported', words);
   t.equal(host.sh('cat persist/db/empty/file; umount persist/db/empty', host.outside), 'inner');
   t.equal(host.data(host.outside), data);
