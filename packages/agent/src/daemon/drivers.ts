@@ -108,7 +108,7 @@ export async function createDrivers(
   const volumes: VolumeDriver = new VolumeDriver({
     guests: () => driver.guests,
     layout: () => driver.layout,
-    onAdopted: () => driver.volumesChanged(),
+    onAdopted: (vm, volume) => driver.gotVolume(vm, volume),
     pools,
     mirrors,
     hostName: config.name,

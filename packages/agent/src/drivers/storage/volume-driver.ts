@@ -9,7 +9,7 @@ import { backoffDelay } from '@n3x/core/base/backoff';
 import { expendableParts } from '@n3x/core/host/volumes/own-data';
 import { volumeProblem } from '@n3x/core/host/volumes/start-blocker';
 import type { PoolFacts } from '@n3x/core/model/volume/pool';
-import type { AttachedVolume } from '@n3x/core/model/volume/volume';
+import type { AttachedVolume, HostVolume } from '@n3x/core/model/volume/volume';
 import { holdsFiles } from '@n3x/core/model/volume/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { JournalPort } from '@n3x/core/ports/journal';
@@ -88,7 +88,7 @@ export interface VolumeDriverOptions {
   /** Gives the VMs' directories. They say where each guest keeps data. */
   readonly layout?: () => Layout;
   /** Called when a guest has got a volume without a restart. */
-  readonly onAdopted?: () => void;
+  readonly onAdopted?: (vm: string, volume: HostVolume) => Promise<void>;
   /** Has the devices of mirrored volumes. */
   readonly mirrors?: Pick<MirrorDriver, 'device'>;
   readonly exec?: Exec;
@@ -419,13 +419,15 @@ export class VolumeDriver implements VolumePort {
   }
 
   async #adopt(action: Extract<VolumeAction, { type: 'adopt' }>): Promise<void> {
-    const adopt = () => adoptPlace(this.#declaredHost(), action);
+    const adopt = async (): Promise<void> => {
+      await adoptPlace(this.#declaredHost(), action);
+      if (action.isInPlace) await this.#options.onAdopted?.(action.vm, action.volume);
+    };
     if (action.isInPlace !== true) return await adopt();
     await (this.#options.guests?.().hold(action.vm, adopt) ?? adopt());
     const found = await this.store.find(action.volume);
     // The image has grown if it was no whole number of MiB.
     if (found?.sited.isFolder === false) await this.announce(action.vm, found.image, found.bytes);
-    this.#options.onAdopted?.();
   }
 
   async #grow({ volume, vm }: Extract<VolumeAction, { type: 'grow' }>): Promise<void> {

@@ -8,6 +8,7 @@ import { type Duplex, PassThrough, type Readable, type Writable } from 'node:str
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { isVouched } from '@n3x/core/machine/vm/vouching';
 import type { Power } from '@n3x/core/model/vm/vm';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { DEFAULT_POOL } from '@n3x/core/model/volume/volume';
 import type { ShutdownOrder } from '@n3x/core/ports/driver';
 import {
@@ -40,6 +41,7 @@ import { RunningGuests } from '../guests/running-guests.ts';
 import { readGuest } from '../microvm/guest-file.ts';
 import { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
+import { markN3xOnly } from '../microvm/n3x-only.ts';
 import { readRunner } from '../microvm/runner.ts';
 import { UsageMeter } from '../usage/usage-meter.ts';
 import { type Adoptable, Adoption, type AdoptionSource, type FoundVm } from './adoption.ts';
@@ -426,6 +428,13 @@ export class MicrovmDriver implements DriverPort {
   /** The next check reads again which volumes the guests have. */
   volumesChanged(): void {
     this.#observer.volumesChanged();
+  }
+
+  /** Call this when a guest has got a volume where its data lies, without a restart. */
+  async gotVolume(name: string, volume: HostVolume): Promise<void> {
+    const vm = this.#watched.find((one) => one.name === name);
+    if (vm !== undefined) await markN3xOnly(this.#layout, { ...vm, volumes: [{ ...volume, writer: 0 }] });
+    this.volumesChanged();
   }
 
   /** Starts to watch. The first report follows. */

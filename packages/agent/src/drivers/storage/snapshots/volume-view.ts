@@ -144,11 +144,14 @@ export class VolumeView implements ImageView {
 
   async open(): Promise<ImageReader> {
     const { qemu, bytes } = this.#record;
-    const reader = await this.#whileOpen<ImageReader>(() => {
-      if (qemu !== undefined) return connectToView(guestOf(qemu), { ...qemu, bytes });
+    // A file is found to have changed only once it is open.
+    await using opened = new AsyncDisposableStack();
+    const reader = await this.#whileOpen<ImageReader>(async () => {
+      if (qemu !== undefined) return await connectToView(guestOf(qemu), { ...qemu, bytes });
       assert(this.#volume !== undefined, 'a view without QEMU is that of a file');
-      return ImageFile.open(this.#volume, 'r');
+      return opened.use(await ImageFile.open(this.#volume, 'r'));
     });
+    opened.move();
     return {
       read: (ranges, into) => readQueue.run(this.#directory, () => this.#whileOpen(() => reader.read(ranges, into))),
       [Symbol.asyncDispose]: () => reader[Symbol.asyncDispose](),
