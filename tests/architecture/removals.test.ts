@@ -49,10 +49,9 @@ const IN_DAEMON: Removals = {
 /** These use `removeTree` of `drivers/storage/folders/tools.ts`, which refuses a tree with a mount point. Paths are as above. */
 const TREES: Removals = {
   'the stage of a restore, after its files have left it': { 'backups/folder-parts.ts': 1 },
-  "a shared folder's tree in the pool, after its files were set aside": { 'drivers/storage/declared/attach.ts': 1 },
-  "n3xd's copies of a folder in a snapshot": { 'drivers/storage/snapshots/spare-trees.ts': 2 },
-  'an unfinished copy, the source of a whole and durable one, or the stash of a removed volume after its original was set aside':
-    { 'drivers/storage/volumes/site-moves.ts': 7 },
+  "n3xd's copies of a folder in a snapshot": { 'drivers/storage/folders/folder-tree.ts': 1 },
+  'an unfinished copy, the source of a whole and durable one, what the pool has of a placed folder or the stash of a removed volume, after their files were set aside':
+    { 'drivers/storage/volumes/site-moves.ts': 9 },
   'an unfinished copy, or links to the files of a snapshot after the volume has got its own': {
     'drivers/storage/volumes/volume-data.ts': 3,
   },
@@ -89,9 +88,6 @@ const ELSEWHERE: Removals = {
   'its own unfinished copy of the image of a share': { 'packages/agent/src/drivers/storage/folders/confine.sh': 1 },
   "only empty directories, at the path of a guest's volume": {
     'packages/agent/src/drivers/storage/declared/attach.ts': 1,
-  },
-  'the files of others in a mount point or subvolume, after a whole and durable copy of them was set aside': {
-    'packages/agent/src/drivers/storage/volumes/site-moves.ts': 1,
   },
   'its own stages, in a build or an initrd': { 'nix/package.nix': 1, 'nix/provision/unpack-store.sh': 2 },
 };

@@ -282,6 +282,8 @@ const ROUND = fc.record({
 });
 
 for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
+  // On ext4, the view of a stopped guest is its file, and so ends with the start.
+  const ending = type === 'ext4' ? ['guest during', 'stopped'] : ['guest during'];
   await t.test(`${type}: each replica equals its source, whatever crashes`, async (t) => {
     const hosts = await aged(t, type);
     await hosts.start();
@@ -311,9 +313,7 @@ for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
       }
       if (fault === 'n3xd') await hosts.restartDaemons();
       const { ok } = await hosts.target.act(hosts.fetchOf(id, base));
-      // On ext4, the view of a stopped guest is its file, and so ends with the start.
-      const hasEnded = fault === 'guest during' || (fault === 'stopped' && type === 'ext4');
-      t.equal(ok, !hasEnded, `${id}: ${fault}`);
+      t.equal(ok, !ending.includes(fault), `${id}: ${fault}`);
       await hosts.source.must({ type: 'release', id });
       if (ok && fault === 'base stays') t.ok(await has(hosts.target, id, moment));
       for (const host of [hosts.source, hosts.target]) await host.must({ type: 'drop', id: ok ? base : id });

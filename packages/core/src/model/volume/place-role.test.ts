@@ -9,7 +9,7 @@ t.test("a place is the guest's own by its name with a second sign, or as an imag
   t.equal(roleOf('/persist/wiki', '/var/lib/wiki'), 'own');
   t.equal(roleOf('/persist/wiki/db', '/data'), 'own');
   t.equal(roleOf('/tank/wiki', '/data'), 'host');
-  t.equal(roleOf('/home/wiki', '/var/lib/wiki'), 'host');
+  t.equal(roleOf('/mnt/wiki', '/var/lib/wiki'), 'host');
   t.equal(roleOf('/persist/etc/ssh', '/etc/ssh'), 'host', "the host's keys");
   t.equal(roleOf('/tank/vm-wiki/files', '/data'), 'own');
   t.equal(roleOf('/persist/a', '/var/lib/postgresql'), 'host');

@@ -103,7 +103,7 @@ export async function siteProblem(layout: Layout, pools: readonly Pool[], path: 
   const smaller = 'share a folder that is only for this guest instead';
   if (isSystemPath(path)) return `leads to ${path}, which belongs to the host's system: ${smaller}`;
   if (isOnRemoteMount(path, await listMounts()))
-    return 'is on a network file system: if all hosts mount it, name it with `n3xctl vm update VM --shared-storage`';
+    return 'is on a network file system: if all hosts mount it, run `n3xctl vm update VM --shared-storage PATH`';
   const unmounted = await findMissingMount(path);
   if (unmounted !== undefined) return `is on ${unmounted}, which is not mounted: mount it`;
   const real = await realPathOf(path);

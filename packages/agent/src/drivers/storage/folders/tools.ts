@@ -15,11 +15,11 @@ const GONE =
 
 /**
  * The flags with which rsync keeps everything of a file, and looks into no directory that it was not given. With a filter for
- * extended attributes, it copies ACLs as such. Its own `-A` can lose the rights of a directory's group. The filter leaves
- * out what only one type of file system has.
+ * extended attributes, it also copies ACLs as such. It needs both ways: `-A` alone can lose the rights of a directory's group,
+ * and the other leaves a new directory the ACL that it has inherited. The filter leaves out what only one type of file system has.
  */
 export const KEEP_ALL = [
-  '-dlptgoDHXS',
+  '-dlptgoDHAXS',
   '--numeric-ids',
   '--modify-window=-1',
   '--filter=-x btrfs.*',
