@@ -67,8 +67,6 @@ let
     CapabilityBoundingSet = concatStringsSep " " ([
       # Files of VMs, of the user `microvm`, and of other owners.
       "CAP_CHOWN CAP_DAC_OVERRIDE CAP_DAC_READ_SEARCH CAP_FOWNER CAP_FSETID CAP_SYS_RESOURCE"
-      # Copies of folders keep device nodes and the capabilities of programs. They keep setuid bits too, so there is no RestrictSUIDSGID.
-      "CAP_MKNOD CAP_SETFCAP"
       # EFI variables, which are protected from accidents.
       "CAP_LINUX_IMMUTABLE"
       # Recognises and ends processes of VMs, and starts some as other users.
@@ -76,12 +74,13 @@ let
       # Removes taps that VMs left, listens on any port, and lets a rollout's checks use ping.
       "CAP_NET_ADMIN CAP_NET_BIND_SERVICE CAP_NET_RAW"
     ]
-    # The device mapper and ZFS demand the first. LVM stays in memory while a device is suspended.
-    ++ (if blockDevices then [ "CAP_SYS_ADMIN CAP_IPC_LOCK CAP_SYS_NICE" ] else [ ]));
+    # The device mapper and ZFS demand the first. LVM makes nodes of devices, and stays in memory while one is suspended.
+    ++ (if blockDevices then [ "CAP_SYS_ADMIN CAP_MKNOD CAP_IPC_LOCK CAP_SYS_NICE" ] else [ ]));
     NoNewPrivileges = true;
     RestrictAddressFamilies = "AF_UNIX AF_INET AF_INET6 AF_NETLINK AF_VSOCK";
     RestrictNamespaces = true;
     RestrictRealtime = true;
+    RestrictSUIDSGID = true;
     SystemCallErrorNumber = "EPERM";
     SystemCallFilter = "~@clock @cpu-emulation @debug @module @mount @obsolete @raw-io @reboot @swap";
   };

@@ -130,6 +130,7 @@ esac
 # Only the tests of the web page need a browser.
 if [ "${N3X_SETUP:-}" = hosts ]; then
   have sqlite3 || need 'sqlite3' sqlite3
+  have setfattr || need 'setfattr' attr
   have "${N3X_CHROMIUM:-chromium-headless-shell}" || have chromium || need 'Chromium' chromium-headless-shell
 fi
 # The servers of tests/e2e/restic and tests/e2e/power. With micromamba, a newer rclone comes below.

@@ -44,7 +44,7 @@ t.test('the unit keeps what VMs and their fencing watchdog live from', async (t)
 });
 
 /** Largest exposure of a unit whose VMs have units, times 10. docs/concepts/security.md has the figure. */
-const EXPOSURE_MAX = 60;
+const EXPOSURE_MAX = 57;
 
 t.test('systemd understands every line of it', async (t) => {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-unit-'));

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { confine } from '../drivers/storage/folders/confine.ts';
-import { runTool } from '../drivers/storage/folders/tools.ts';
+import { runCopy } from '../drivers/storage/folders/tools.ts';
 import type { PooledImage } from '../drivers/storage/pools/snapshot-images.ts';
 import { outputOf } from './program-output.ts';
 
@@ -26,7 +26,7 @@ export async function* archiveOf(
     '.',
   ] as const;
   const isLive = folder.isChanging === true;
-  const packed = outputOf((output, signal) => runTool(argv, { output, within: confined.source, signal, isLive }));
+  const packed = outputOf((output, signal) => runCopy(argv, { output, within: confined.source, signal, isLive }));
   let chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of packed) {
@@ -66,7 +66,7 @@ export class FolderUnpacker implements AsyncDisposable {
       '--warning=no-timestamp',
       ...KEEPING_ALL,
     ] as const;
-    await runTool(argv, { input: this.#input, within: confined.writable(files), signal: this.#ended.signal });
+    await runCopy(argv, { input: this.#input, within: confined.writable(files), signal: this.#ended.signal });
   }
 
   /** Rejects if tar has failed. */

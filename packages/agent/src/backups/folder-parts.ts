@@ -77,7 +77,11 @@ export async function uploadFolder(
     ...(upload.isFull ? ['--force'] : []),
     name,
   ];
-  const { code, stdout, stderr } = await restic.run(args, { ...runIn(confined.root, variables), onLine });
+  const { code, stdout, stderr } = await restic.run(args, {
+    ...runIn(confined.root, variables),
+    onLine,
+    isPrivileged: true,
+  });
   if (code !== 0 && folder.isChanging === true) await requireOnlyVanished(stderr, confined.root, volume);
   await folder.confirm();
   if (code !== 0 && folder.isChanging !== true)
@@ -113,7 +117,9 @@ export async function restoreFolder(
     await using confined = await confine({ writable: pool });
     // restic keeps holes since 0.15.
     const sparse = help.stdout.includes('--sparse') ? ['--sparse'] : [];
-    await restic.run(['restore', '--no-lock', '--quiet', ...sparse, '--target', confined.writable(incoming), id]);
+    await restic.run(['restore', '--no-lock', '--quiet', ...sparse, '--target', confined.writable(incoming), id], {
+      isPrivileged: true,
+    });
   }
   const files = join(incoming, basename(path));
   if ((await unlessMissing(lstat(files)))?.isDirectory() !== true)

@@ -4,6 +4,7 @@
  */
 import type { Writable } from 'node:stream';
 import { exec, type RunResult, signalGroup, signalProcess } from '../base/exec.ts';
+import { execPrivileged } from '../base/privileged.ts';
 import { pause } from '../base/waiting.ts';
 import type { Access } from './credentials.ts';
 import type { OwnRun } from './own-runs.ts';
@@ -63,6 +64,8 @@ export interface ResticRun {
   readonly alsoFine?: number;
   /** A program with its arguments that replaces itself with restic. */
   readonly prefix?: readonly string[];
+  /** Set if it reads or writes the files of a folder, with all their attributes. */
+  readonly isPrivileged?: true;
   /** Called when restic has got SIGKILL. */
   readonly onKilled?: () => void;
 }
@@ -144,7 +147,7 @@ class ResticProcess {
     const env = showsCounters ? { ...access.env, RESTIC_PROGRESS_FPS: String(1000 / POLL_MS) } : access.env;
     let watching: Promise<OwnRun[]> | undefined;
     const fdPrefix = this.#localRepository === undefined ? [] : OPEN_REPOSITORY_FD;
-    const running = exec(
+    const running = (this.#launch.isPrivileged ? execPrivileged : exec)(
       [...PREFIX, ...prefix, ...fdPrefix, 'restic', '--cache-dir', cache, ...access.options, ...args],
       {
         env,

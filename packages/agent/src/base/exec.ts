@@ -36,6 +36,8 @@ export interface RunOptions {
   readonly input?: Readable;
   /** Receives its standard output, which is then not kept. It stays open; the program ends when it closes. */
   readonly output?: Writable;
+  /** Text that it can read from its standard error, which is a socket. */
+  readonly toStderr?: string;
   /** User to run as. Default: the daemon's own. */
   readonly user?: { readonly uid: number; readonly gid: number };
   /** When memory runs out, the kernel ends this program and its children before any other. */
@@ -144,7 +146,9 @@ export const exec: Exec = (argv, options) => {
       end();
     }, options.timeoutMs);
     options.signal?.addEventListener('abort', end, { once: true });
-    const { input, output } = options;
+    const { input, output, toStderr } = options;
+    // A program that ends without reading this resets the socket.
+    if (toStderr !== undefined) (child.stderr as Socket | null)?.on('error', () => undefined).write(toStderr);
     if (input !== undefined && child.stdin !== null) {
       input.pipe(child.stdin);
       // If the input breaks off, close the pipe so that the program notices.

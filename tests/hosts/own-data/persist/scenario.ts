@@ -15,6 +15,11 @@ const WAYS: Readonly<Record<string, RegExp>> = { btrfs: /a btrfs snapshot/, zfs:
 /** Prints what a host has of the guest's data. */
 const REMAINS = `[ ! -e ${SHARE} ] || ls -A ${SHARE}; [ ! -e ${IMAGE} ] && [ ! -L ${IMAGE} ] || echo ${IMAGE}`;
 
+/** Makes files in the share that the unit of n3xd may neither make nor read whole. */
+const MAKE_ODD = `mkdir -m 2775 ${SHARE}/odd; cd ${SHARE}/odd; mknod device c 1 3; echo a >setuid; chmod 4755 setuid
+  for name in trusted.overlay.opaque security.NTACL; do setfattr -n $name -v y . setuid; done`;
+const SHOW_ODD = `cd ${SHARE}/odd; stat -c '%n %F %a %t:%T' . *; getfattr -d -m '^(trusted|security)[.]' . setuid | sort`;
+
 /** A cluster of two or three hosts, each with the flake and a /persist. The guest begins on n1, which is never crashed. */
 export interface Stage {
   readonly lab: Lab;
@@ -43,6 +48,8 @@ class Scene {
   host: Host;
   /** The highest record of the backup. */
   saved = 0;
+  /** What {@link SHOW_ODD} has printed at first. */
+  odd = '';
 
   constructor(stage: Stage) {
     this.stage = stage;
@@ -87,6 +94,7 @@ class Scene {
     t.equal(count, database, 'it lacks no record');
     t.ok([0, 1].includes(database - image), `the database ends at ${database}, and the image at ${image}`);
     t.equal(await this.sh(this.host, `stat -c %F ${SHARE} ${IMAGE}`), 'directory\nregular file');
+    t.equal(await this.sh(this.host, SHOW_ODD), this.odd, 'odd files have kept everything');
     t.ok((await this.advance()) > database, `the host sees its new records in ${SHARE}`);
     return found;
   }
@@ -124,6 +132,8 @@ class Scene {
 const STEPS: Readonly<Record<string, (t: Test, scene: Scene) => Promise<void>>> = {
   async 'it writes without n3x, and goes on after a restart'(t, scene) {
     await scene.sh(scene.n1, scene.stage.makeShare);
+    scene.odd = await scene.sh(scene.n1, `${MAKE_ODD}; ${SHOW_ODD}`);
+    t.match(scene.odd, /setuid regular file 4755.*security.NTACL.*trusted.overlay/s);
     await createPersistMicrovm(scene.n1);
     t.has(await scene.booted(t), { database: 0, image: 0 });
     const written = await scene.advance();

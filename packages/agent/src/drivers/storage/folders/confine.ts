@@ -10,37 +10,14 @@ import { assert } from '@n3x/core/base/assert';
 import { isBelow } from '@n3x/core/model/volume/data-place';
 import { realpath } from '../../../base/disk.ts';
 import type { RunOptions, RunResult } from '../../../base/exec.ts';
-import { exec, IN_UNIT, toolEnvironment } from '../../../base/exec.ts';
+import { toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { exists } from '../../../base/files.ts';
 import { inlineScript } from '../../../base/inline-script.ts';
+import { execPrivileged } from '../../../base/privileged.ts';
 import type { FolderSource } from '../pools/readable-folder.ts';
 import { TOOL_MS } from './tools.ts';
 
 const SCRIPT = inlineScript(new URL('./confine.sh', import.meta.url));
-
-let mayMount: Promise<boolean> | undefined;
-
-/** The command for the script. If the sandbox of n3xd's unit forbids mounts, systemd runs it. */
-async function commandFor(args: readonly string[]): Promise<[string, ...string[]]> {
-  const env = toolEnvironment();
-  mayMount ??= exec(['unshare', '--mount', 'true'], { env, timeoutMs: 60_000 }).then(({ code }) => code === 0);
-  const command: [string, ...string[]] = ['unshare', '--mount', '--propagation=slave', ...SCRIPT, ...args];
-  if ((await mayMount) || !(await exists('/run/systemd/system'))) return command;
-  // Each `$` is doubled, because systemd would expand variables in each word.
-  const words = command.map((word) => word.replaceAll('$', '$$$$'));
-  // The default description is the command, whose line breaks make the unit's file unreadable at a reload.
-  return [
-    ...IN_UNIT,
-    '--description=n3x: work on a folder',
-    '--wait',
-    '--pipe',
-    `--setenv=PATH=${env['PATH']}`,
-    '--setenv=LC_ALL=C',
-    '--',
-    ...words,
-  ];
-}
 
 /** A run of the script that waits for its input. Disposing of it ends that input, and so does the end of n3xd. */
 export class Helper implements AsyncDisposable {
@@ -58,7 +35,7 @@ export class Helper implements AsyncDisposable {
       this.#onOutput();
     };
     const options = { env: toolEnvironment(), timeoutMs: TOOL_MS, input: this.#input, onOutput };
-    this.#ended = commandFor(args).then((command) => exec(command, options));
+    this.#ended = execPrivileged(['unshare', '--mount', '--propagation=slave', ...SCRIPT, ...args], options);
   }
 
   /** Its next line. Rejects with a `DriverFailure` if it ends instead. */

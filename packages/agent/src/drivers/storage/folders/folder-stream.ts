@@ -28,7 +28,7 @@ import type { ReadableFolder } from '../pools/readable-folder.ts';
 import { confine } from './confine.ts';
 import type { TreeWork } from './folder-tree.ts';
 import { FILES, FolderTree, isUnsettled } from './folder-tree.ts';
-import { KEEP_ALL, rsyncCommand, runTool } from './tools.ts';
+import { KEEP_ALL, rsyncCommand, runCopy } from './tools.ts';
 
 /** rsync's remote shell. It connects rsync to the descriptors that n3xd has given it, and ends with the other side, as ssh does. */
 const THROUGH_N3XD = `/bin/sh -c 'exec 5<&0; cat <&5 >&4 & exec cat <&3 2>/dev/null'`;
@@ -79,7 +79,7 @@ async function runBridged(end: End, argv: readonly [string, ...string[]], bridge
     }
     input.end();
   };
-  const running = runTool(argv, { input, output, signal }).finally(() => input.destroy());
+  const running = runCopy(argv, { input, output, signal }).finally(() => input.destroy());
   // The first failure explains the others.
   const all = [running.then(() => output.end()), sendAll(), receiveAll()];
   await end.during(Promise.all(all)).finally(async () => {

@@ -17,7 +17,7 @@ import { readBootId } from '../../../base/process-identity.ts';
 import type { Entry } from './folder-index.ts';
 import { LineWriter, linesOf, mergeIndexes, parseEntry, unsure, writeIndex } from './folder-index.ts';
 import { patchFile } from './patch-file.ts';
-import { KEEP_ALL, removeTree, rsyncCommand, runTool, syncFileSystem } from './tools.ts';
+import { KEEP_ALL, removeTree, rsyncCommand, runCopy, runTool, syncFileSystem } from './tools.ts';
 import type { ChangeFiles, Changes, MayPatch } from './tree-changes.ts';
 import { planChanges } from './tree-changes.ts';
 
@@ -159,7 +159,7 @@ export class FolderTree {
     const files = join(other, FILES);
     const linking = new FolderTree(this.#directory, { signal, checkRoom: async () => undefined });
     await linking.update(async (flags) => {
-      await runTool([...(await rsyncCommand()), ...flags, `--link-dest=${files}`, `${files}/`, `${this.files}/`], {
+      await runCopy([...(await rsyncCommand()), ...flags, `--link-dest=${files}`, `${files}/`, `${this.files}/`], {
         signal,
       });
     });
@@ -181,7 +181,7 @@ export class FolderTree {
       // Only the patched files are there, and they need only their attributes.
       // rsync would wait for ever at a file that the guest has just replaced by a FIFO.
       const limit = isLive ? [`--timeout=${STALL_SECONDS}`] : [];
-      await runTool([...(await rsyncCommand()), ...flags, ...limit, '--size-only', `${path}/`, `${this.files}/`], {
+      await runCopy([...(await rsyncCommand()), ...flags, ...limit, '--size-only', `${path}/`, `${this.files}/`], {
         signal,
         isLive,
       });

@@ -1,10 +1,11 @@
 /** Runs the programs that list, copy and delete the files of folders. They end with n3xd. */
 
-import type { RunOptions } from '../../../base/exec.ts';
+import type { Exec, RunOptions } from '../../../base/exec.ts';
 import { exec, toolEnvironment } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists } from '../../../base/files.ts';
 import { assertNoMounts, ZFS_CONTROL } from '../../../base/mounts.ts';
+import { execPrivileged } from '../../../base/privileged.ts';
 
 /** Time limit in ms of each program. */
 export const TOOL_MS = 7 * 24 * 3_600_000;
@@ -52,9 +53,18 @@ export interface ToolOptions extends Pick<RunOptions, 'input' | 'output'> {
 }
 
 /** Runs a program, and returns its output. Anything on its standard error rejects with a `DriverFailure`. */
-export async function runTool(argv: readonly [string, ...string[]], options: ToolOptions = {}): Promise<string> {
+export function runTool(argv: readonly [string, ...string[]], options: ToolOptions = {}): Promise<string> {
+  return runWith(exec, argv, options);
+}
+
+/** Like {@link runTool}, for a program that copies files. It gets the rights to read and write all that a file can have. */
+export function runCopy(argv: readonly [string, ...string[]], options: ToolOptions = {}): Promise<string> {
+  return runWith(execPrivileged, argv, options);
+}
+
+async function runWith(run: Exec, argv: readonly [string, ...string[]], options: ToolOptions): Promise<string> {
   const { signal, within = '/', isLive = false, ...streams } = options;
-  const { code, stdout, stderr, spawnError } = await exec(
+  const { code, stdout, stderr, spawnError } = await run(
     ['setpriv', '--pdeathsig', 'KILL', 'env', '-C', within, ...argv],
     {
       env: toolEnvironment(),
@@ -76,12 +86,9 @@ export async function runTool(argv: readonly [string, ...string[]], options: Too
       `the disk became full during the copy of a folder: free some space (${said})`,
       true,
     );
-  const advice = /xattr.*not permitted|attribute.*not permitted/.test(said)
-    ? ': add CAP_SYS_ADMIN to the CapabilityBoundingSet of n3xd'
-    : '';
   throw new DriverFailure(
     'HostError',
-    `cannot copy a folder: ${said.length > 400 ? `${said.slice(0, 200)}…${said.slice(-200)}` : said}${advice}`,
+    `cannot copy a folder: ${said.length > 400 ? `${said.slice(0, 200)}…${said.slice(-200)}` : said}`,
     true,
   );
 }
@@ -103,18 +110,18 @@ export async function syncFileSystem(path: string): Promise<void> {
  * names each attribute that it loses.
  */
 export async function copyWhole(from: string, to: string, signal?: AbortSignal): Promise<void> {
-  await runTool(['cp', '-RPT', '--preserve=all', '--reflink=auto', '--', from, to], { signal });
+  await runCopy(['cp', '-RPT', '--preserve=all', '--reflink=auto', '--', from, to], { signal });
 }
 
 /** Like {@link copyWhole}, by hard links. Durable when it resolves. */
 export async function linkWhole(from: string, to: string): Promise<void> {
-  await runTool(['cp', '-RPT', '--preserve=all', '--link', '--', from, to]);
+  await runCopy(['cp', '-RPT', '--preserve=all', '--link', '--', from, to]);
   await syncFileSystem(to);
 }
 
 /** Gives a directory the owner, mode, times, ACLs and extended attributes of another. */
 export async function copyAttributes(from: string, to: string): Promise<void> {
-  await runTool(['rsync', ...KEEP_ALL, '--exclude=*', `${from}/`, `${to}/`]);
+  await runCopy(['rsync', ...KEEP_ALL, '--exclude=*', `${from}/`, `${to}/`]);
 }
 
 /** The space in bytes that the files below a path take, on a file system that does not compress. */
