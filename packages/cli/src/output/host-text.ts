@@ -4,6 +4,7 @@ import type { HostView } from '@n3x/core/api/schemas';
 import { hardwareFields } from '@n3x/core/model/host/hardware-text';
 import { hostShapeText } from '@n3x/core/model/host/shaping-text';
 import { blockedText } from '@n3x/core/model/network/bridge-text';
+import { networkProblemText } from '@n3x/core/model/network/network-problem';
 import { processorFields } from '@n3x/core/model/placement/cpu-text';
 import { vcpuFactor } from '@n3x/core/model/placement/vcpu-factor';
 import { formatAge, formatTime } from '../sdk/texts/age.ts';
@@ -157,6 +158,7 @@ export function hostDetails(host: HostView & { readonly follow?: Followed }, pai
   const resourcesText = ({ vcpu, memoryMib }: HostView['free']) => `${vcpu} vcpu, ${formatMemory(memoryMib)}`;
   const { overcommit } = settings;
   const blocked = facts?.blockedNetworks?.map(blockedText);
+  const broken = facts?.networkProblems?.map(networkProblemText);
   return renderFields([
     ['Name', host.name],
     ['Id', String(host.id)],
@@ -184,6 +186,7 @@ export function hostDetails(host: HostView & { readonly follow?: Followed }, pai
     ...hostDataFields(host, paint, nowMs),
     ['Others', leftoversText(host)],
     ['Bridges', printable(facts?.bridges?.join(', ') ?? '') || undefined],
+    ['Networks', broken && paint('bad', printable(broken.join('; ')))],
     ['VLANs', blocked && paint('bad', printable(blocked.join('; ')))],
     ['Firewall', facts?.firewall === undefined ? undefined : paint('bad', printable(facts.firewall))],
     ['Shape', host.shape && paint('bad', printable(hostShapeText(host.name, host.shape)))],

@@ -20,7 +20,7 @@ const ALLOWED: ReadonlySet<string> = new Set(
   interfaceNames urls ref locked stored flake attribute nixpkgs microvm runner currentRunner bootedRunner switchedRunner foreignRunner stateVersion built.template maxUnavailable offline
   firmware firmwares os machine machineType diskBus bus nic order oldest newest deprecated diskCache io.*
   purpose consistency snapshot line backend mirror engine snapshots by keep hosts devices gpus inMemory shortages.*
-  bridges blockedNetworks.* dhcp outside leased claimed processor models flags cpu part whyCold liveObstacle runState
+  bridges blockedNetworks.* networkProblems.* dhcp outside leased claimed processor models flags cpu part whyCold liveObstacle runState
   allModels kernelFlags hyperV bootState.without notLiveTo activities.*
   labels.* ownLabels.* requireLabels.* pools.path shape.profile shape.failure
   data_dir token_file others announce trunk cluster storage socket socket_group sockets.path group listen names

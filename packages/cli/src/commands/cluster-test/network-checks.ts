@@ -1,10 +1,12 @@
 /** The checks of one network: the links between its hosts, and the traffic between guests on them. */
+
 import type { HostView } from '@n3x/core/api/schemas';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { bridgeProblem } from '@n3x/core/model/network/bridge';
 import { bridgeText } from '@n3x/core/model/network/bridge-text';
 import type { Network } from '@n3x/core/model/network/network';
 import { DEFAULT_VLAN_MTU } from '@n3x/core/model/network/network-limits';
+import { problemsOfNetwork } from '@n3x/core/model/network/network-problem';
 import { opensAll } from '@n3x/core/model/network/network-rule';
 import { trunkProblem } from '@n3x/core/model/network/trunk';
 import { formatBytes } from '../../sdk/texts/memory.ts';
@@ -50,7 +52,8 @@ async function checkLink(
   // A working path has an empty problem.
   pathsByProblem.delete('');
   const problems = [
-    ...[host.facts?.firewall ?? [], host.facts?.shaping ?? [], found.problems].flat(),
+    ...[host.facts?.firewall ?? [], host.facts?.shaping ?? []].flat(),
+    ...new Set([...problemsOfNetwork(host.facts, network, bridge), ...found.problems]),
     ...[...pathsByProblem].map(([problem, all]) => `to ${all.map(({ to }) => to).join(', ')}: ${problem}`),
   ];
   if (problems.length > 0) return failed(problems.join('; '));

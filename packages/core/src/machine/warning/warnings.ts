@@ -16,6 +16,7 @@ import { hostShapeText } from '../../model/host/shaping-text.ts';
 import { shortageText } from '../../model/host/space.ts';
 import type { Image } from '../../model/image/image.ts';
 import { blockedText } from '../../model/network/bridge-text.ts';
+import { networkProblemText } from '../../model/network/network-problem.ts';
 import { COLLIDES } from '../../model/vm/claims.ts';
 import { failedUnitsNow } from '../../model/vm/failed-units.ts';
 import { foreignRunnerText } from '../../model/vm/foreign-runner-text.ts';
@@ -136,6 +137,17 @@ function* diskWarnings(host: Host): Generator<Warning> {
   }
 }
 
+function* networkWarnings(host: Host): Generator<Warning> {
+  const { firewall, blockedNetworks = [], networkProblems = [] } = host.facts ?? {};
+  if (firewall !== undefined) yield warning(host, 'firewall', 'FirewallBlocks', firewall);
+  for (const blocked of blockedNetworks)
+    yield warning(host, `network/${blocked.network}`, 'VlanBlocked', blockedText(blocked));
+  for (const [network, problems] of Map.groupBy(networkProblems, (one) => one.network)) {
+    const topic = network === undefined ? 'networks' : `broken/${network}`;
+    yield warning(host, topic, 'NetworkBroken', problems.map(networkProblemText).join('; '));
+  }
+}
+
 function* hostWarnings(host: Host): Generator<Warning> {
   const { drain, facts, shape, reachableSinceMs: sinceMs } = host;
   const absence = availabilityProblem(host);
@@ -168,9 +180,7 @@ function* hostWarnings(host: Host): Generator<Warning> {
   if (inMemory !== undefined) yield warning(host, 'memory', 'DataInMemory', inMemory);
   // `doubt`: a probe of the host, such as the test of KVM, gives no answer.
   if (facts?.doubt !== undefined) yield warning(host, 'probe', 'ProbeFailing', facts.doubt.message);
-  if (facts?.firewall !== undefined) yield warning(host, 'firewall', 'FirewallBlocks', facts.firewall);
-  for (const blocked of facts?.blockedNetworks ?? [])
-    yield warning(host, `network/${blocked.network}`, 'VlanBlocked', blockedText(blocked));
+  yield* networkWarnings(host);
   // `shape`: the host's traffic is shaped with a link profile, which imitates a slow or lossy link.
   if (shape !== undefined) {
     // A separate topic, so that a channel also notifies of a failure that comes later.

@@ -35,6 +35,8 @@ export const UNRECORDED_MAX = 64;
 export const SET_ASIDE_MAX = 32;
 /** Maximum number of addresses, and of ports, in `listeners`. */
 export const LISTENERS_MAX = 32;
+/** Maximum number of `networkProblems`. */
+export const NETWORK_PROBLEMS_MAX = 16;
 const unrecordedSchema = z.array(z.string().max(128)).max(UNRECORDED_MAX);
 
 /**
@@ -99,6 +101,18 @@ export const hostFactsSchema = z.strictObject({
   bridges: z.array(z.string().max(15)).max(BRIDGES_MAX).optional(),
   /** The networks whose VLANs its bridges do not carry. Absent if there are none. */
   blockedNetworks: z.array(blockedNetworkSchema).max(BLOCKED_NETWORKS_MAX).optional(),
+  /**
+   * Why networks do not work on it, each with a way out. Without `network`, the message is a whole clause about a part
+   * that they share, such as the name server. Absent if all work.
+   */
+  networkProblems: since(
+    9,
+    'omit',
+    z
+      .array(z.strictObject({ network: nameSchema.optional(), message: z.string().max(512) }))
+      .max(NETWORK_PROBLEMS_MAX)
+      .optional(),
+  ),
   /** Its addresses on all links, and the ports that its configuration gives to n3xd. Guests are kept from these. */
   listeners: since(
     9,

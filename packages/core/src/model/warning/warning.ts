@@ -18,6 +18,7 @@ export const WARNING_CODES = {
   NoKernelWatchdog: 'warning',
   ProbeFailing: 'warning',
   FirewallBlocks: 'warning',
+  NetworkBroken: 'warning',
   VlanBlocked: 'warning',
   HostShaped: 'warning',
   ShapingFailed: 'warning',

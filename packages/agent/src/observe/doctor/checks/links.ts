@@ -14,6 +14,7 @@ import { ownAddresses, type Peer } from '../survey/peers.ts';
 import { identityHashes } from '../survey/subject.ts';
 import type { Check, Survey } from '../survey/survey.ts';
 import { firewall } from './firewall.ts';
+import { networks } from './networks.ts';
 import { vlans } from './vlans.ts';
 
 /** Differences between clocks in ms. Leases do not depend on them, but the expiry of tokens and keys does. */
@@ -229,6 +230,7 @@ const join: Check = async (survey) => {
 /** The checks by id. */
 export const LINK_CHECKS = {
   firewall,
+  networks,
   vlans,
   'peer-port': peerPort,
   mtu,
