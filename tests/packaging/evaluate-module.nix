@@ -122,6 +122,7 @@ let
           interfaces = tree;
           extraCommands = lines;
           extraInputRules = lines;
+          extraReversePathFilterRules = lines;
           extraForwardRules = lib.mkOption { default = ""; };
         };
         networkmanager.unmanaged = list;

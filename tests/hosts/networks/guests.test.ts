@@ -199,6 +199,8 @@ await t.test('the name server has its own unit, which restarts it', async (t) =>
   const stoppedEarlier = (await n1.unit('n3x-names-*', ['Before']))['Before']?.split(' ');
   for (const unit of ['n3xd.service', (await n1.unit('microvm@a.service', ['Slice']))['Slice'] ?? ''])
     t.ok(stoppedEarlier?.includes(unit), `a shutdown stops it after ${unit}`);
+  const { LimitNOFILESoft: files } = await n1.unit('n3x-names-*', ['LimitNOFILESoft']);
+  t.ok(Number(files) > 10 * 1_024, `${files} open files are enough for all networks`);
   await n1.must(['kill', '-KILL', before]);
   await until('it is back', PATIENCE_MS, async () => ![before, '0', ''].includes(await pid()));
 });

@@ -119,6 +119,8 @@ export interface PublishedPort {
   /** IPv4 address of the guest. */
   readonly address: string;
   readonly guestPort: number;
+  /** Set if the guest has another interface, by which its answers could bypass the host. */
+  readonly hasOtherRoutes?: true;
 }
 
 /** A name that guests and hosts can look up. */
@@ -243,7 +245,7 @@ export interface Neighbours {
 /** What a host finds out about itself while it keeps its networks. */
 export type NetworkFacts = Pick<
   HostFacts,
-  'firewall' | 'shaping' | 'trunk' | 'bridges' | 'blockedNetworks' | 'listeners'
+  'firewall' | 'shaping' | 'trunk' | 'bridges' | 'blockedNetworks' | 'networkProblems' | 'listeners'
 >;
 
 /** What the host must implement to connect guests. */

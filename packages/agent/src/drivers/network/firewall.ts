@@ -102,8 +102,9 @@ export class Firewall {
 
   /** Whether somebody has removed the table with the rules. Costs much less than `keep`. */
   async isLost(): Promise<boolean> {
-    const { code, stdout } = await call(this.#exec, ['nft', 'list', 'tables']);
-    return code === 0 && !stdout.includes(`table ${BRIDGE_TABLE}\n`);
+    // For `list tables`, nftables 1.0.6 reads all rules and sets.
+    const { code, stdout } = await call(this.#exec, ['nft', 'list', 'chains', 'bridge']);
+    return code === 0 && !stdout.includes(`table ${BRIDGE_TABLE} {`);
   }
 
   /**

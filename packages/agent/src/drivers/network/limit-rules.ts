@@ -11,6 +11,7 @@ import {
   NO_LIMITS,
 } from '@n3x/core/ports/networks';
 import { ofFamily, sharedAddresses, withoutPrefix } from './addresses.ts';
+import type { Ipv6Reach } from './ipv6-routing.ts';
 import { namesOf } from './links.ts';
 import { anyOf, chain, HEADER, OPENS_NOTHING, portMatches } from './rules.ts';
 import type { Surroundings } from './surroundings.ts';
@@ -171,9 +172,10 @@ export interface HostSituation {
   readonly surroundings: Surroundings;
   readonly guardedLinks: readonly GuardedLink[];
   readonly routedTaps: readonly string[];
+  readonly ipv6Reach: Ipv6Reach;
 }
 
-/** Rules that drop what the guarded links would route for other machines. n3xd switches only IPv4 on. */
+/** Rules that drop what the guarded links would route for other machines. n3xd switches only IPv4 on there. */
 function guardRules({ guardedLinks, routedTaps }: HostSituation): string[] {
   if (guardedLinks.length === 0) return [];
   return [

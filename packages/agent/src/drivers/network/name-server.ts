@@ -9,9 +9,12 @@ import { readIfThere } from '../../base/files.ts';
 import { nameServerOf } from './addresses.ts';
 import { isPortFree } from './free-ports.ts';
 import { type NameFiles, type NameServerSettings, nameFiles } from './names.ts';
+import { hasResolved } from './resolved.ts';
 
 const START_TIMEOUT_MS = 10_000;
 const NAME_PORT = 53;
+/** dnsmasq opens about ten sockets for each network, and a unit may open only 1,024 files by default. */
+const OPEN_FILES_MAX = 65_536;
 /**
  * The server is restarted when more reservations than this have ended. A reservation gives one MAC a fixed address.
  * dnsmasq keeps their leases, and holds at most 1,000.
@@ -41,12 +44,14 @@ export class NameServer {
   }
 
   /**
-   * Updates the server's files for these networks, and starts, reloads or restarts it as needed. Rejects when it cannot
-   * run.
+   * Updates the server's files for these networks, and starts, reloads or restarts it as needed. Rejects for as long as
+   * it cannot run, or serves only DHCP.
    */
   async keep(networks: HostNetworks): Promise<void> {
     if (this.#isPortTaken) this.#isPortTaken = !(await canServeNames(networks));
     await this.#serve(networks);
+    if (this.#isPortTaken)
+      throw new Error('another program uses port 53, so guests get DHCP but no DNS: bind it to its own addresses');
   }
 
   /** Like {@link keep}, for the server of a view. */
@@ -64,11 +69,9 @@ export class NameServer {
     } else if (needsReload) signalProcess(pid, 'SIGHUP');
   }
 
-  /**
-   * Writes the files, and reloads or restarts the server. If port 53 is taken, it starts it for DHCP only, and rejects.
-   */
+  /** Writes the files, and reloads or restarts the server. If port 53 is taken, it starts it for DHCP only. */
   async #serve(networks: HostNetworks): Promise<void> {
-    const files = nameFiles(networks, { ...this.#paths, isPortTaken: this.#isPortTaken });
+    const files = nameFiles(networks, { ...this.#paths, isPortTaken: this.#isPortTaken }, await hasResolved());
     // The server's user must be able to read the files.
     await mkdir(this.#directory, { recursive: true, mode: 0o755 });
     const isConfigChanged = await this.#write('config', files);
@@ -88,9 +91,6 @@ export class NameServer {
       // Guests still need their addresses.
       this.#isPortTaken = true;
       await this.#serve(networks);
-      throw new Error('another program on this host uses port 53, so guests get DHCP but no DNS', {
-        cause: error,
-      });
     }
   }
 
@@ -127,6 +127,7 @@ export class NameServer {
       '--service-type=forking',
       // So a shutdown stops it after the guests, whose units are in this slice, and after n3xd, which would start it again.
       '--property=Before=n3xd.service system-microvm.slice',
+      `--property=LimitNOFILE=${OPEN_FILES_MAX}`,
       ...['--property=Restart=on-abnormal', `--property=StandardError=file:${errors}`],
       ...server,
     ] as const;
@@ -134,9 +135,10 @@ export class NameServer {
       timeoutMs: START_TIMEOUT_MS,
     });
     if (code === 0) return;
-    if (spawnError === 'ENOENT') throw new Error('n3xd does not find dnsmasq on this host');
+    if (spawnError === 'ENOENT') throw new Error('n3xd does not find dnsmasq on this host: install it');
     const errorText = (await readOrEmpty(errors)) || stderr;
-    throw new Error(errorText.trim().split('\n').at(-1) || `dnsmasq: exit code ${code}`);
+    const cause = errorText.trim().split('\n').at(-1) || `dnsmasq: exit code ${code}`;
+    throw new Error(/in use/.test(cause) ? `${cause}: bind the other program to its own interfaces` : cause);
   }
 
   async #terminate(): Promise<void> {

@@ -28,6 +28,11 @@ export interface NameServerSettings {
   readonly isPortTaken: boolean;
 }
 
+/** Lines that make a server answer the reverse lookups of these networks itself. */
+function reverseZones(networks: readonly HostNetwork[]): string[] {
+  return networks.flatMap(({ subnets }) => subnets.map((subnet) => `rev-server=${subnet}`));
+}
+
 function isIpv4(address: string): boolean {
   return !address.includes(':');
 }
@@ -77,8 +82,8 @@ function hostsText({ names, shortNames = [] }: Pick<HostNetworks, 'names' | 'sho
   ]);
 }
 
-/** The files of a host's main server. */
-export function nameFiles(wanted: HostNetworks, places: NameServerSettings): NameFiles {
+/** The files of a host's main server. `hasResolved`: the host uses systemd-resolved. */
+export function nameFiles(wanted: HostNetworks, places: NameServerSettings, hasResolved: boolean): NameFiles {
   const config = [
     ...commonLines(places),
     ...(places.isPortTaken ? ['port=0'] : []),
@@ -94,6 +99,8 @@ export function nameFiles(wanted: HostNetworks, places: NameServerSettings): Nam
     'dhcp-authoritative',
     'leasefile-ro',
     ...wanted.networks.flatMap(dhcpLines),
+    // The router of a VLAN may know its other machines, but resolved would pass such a lookup back to this server.
+    ...reverseZones(wanted.networks.filter(({ external }) => external === undefined || hasResolved)),
   ];
   const reservations = wanted.networks.flatMap(({ guests }) =>
     guests.flatMap(({ vm, mac, addresses }) => {
@@ -120,7 +127,7 @@ export function viewFiles(
     ...commonLines(places),
     `port=${view.port}`,
     ...addresses.map((address) => `listen-address=${address}`),
-    ...hidden.flatMap(({ subnets }) => subnets.map((subnet) => `rev-server=${subnet}`)),
+    ...reverseZones(hidden),
   ];
   return { config: text(config), hosts: hostsText(view) };
 }

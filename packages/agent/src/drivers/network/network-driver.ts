@@ -10,8 +10,9 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { describeError } from '@n3x/core/base/errors';
-import { LISTENERS_MAX } from '@n3x/core/model/host/host';
+import { LISTENERS_MAX, NETWORK_PROBLEMS_MAX } from '@n3x/core/model/host/host';
 import { BLOCKED_NETWORKS_MAX } from '@n3x/core/model/network/bridge';
+import type { NetworkProblem } from '@n3x/core/model/network/network-problem';
 import { type Trunk, trunkProblem } from '@n3x/core/model/network/trunk';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import {
@@ -33,6 +34,7 @@ import { announceGatewayToArrivals } from './arrivals.ts';
 import { ClusterAddress } from './cluster-address.ts';
 import { Firewall } from './firewall.ts';
 import { endForwarding, linksToGuard, routedTaps, startForwarding, takeBackForwarding } from './forwarding.ts';
+import { findIpv6Reach, startIpv6Routing } from './ipv6-routing.ts';
 import { LanConnector } from './lan-connector.ts';
 import { leftoverCommands, listBridges, withOwnAddresses } from './lan-links.ts';
 import {
@@ -59,6 +61,7 @@ import { keepRoutes } from './routes.ts';
 import { keepShapes } from './shaping.ts';
 import { readSightings } from './sightings.ts';
 import { findSurroundings, type LinkSettings, linkAddresses } from './surroundings.ts';
+import { markCommands } from './unmarked-links.ts';
 import type { UserFilter } from './user-filter.ts';
 import { switchRemovals } from './vlan-switch.ts';
 
@@ -224,10 +227,29 @@ export class NetworkDriver implements NetworkPort {
     this.#observed = observed;
     this.#syncedAtMs = performance.now();
     if (this.#isIdle(wanted)) this.#checkEvery(this.#options.syncMs ?? SYNC_MS);
+    const networkProblems = this.#listProblems(wanted, observed);
     return {
       observed,
-      facts: { ...this.#facts, ...(bridges && { bridges }), ...(firewall && { firewall }), listeners },
+      facts: {
+        ...this.#facts,
+        ...(bridges && { bridges }),
+        ...(firewall && { firewall }),
+        ...(networkProblems.length > 0 && { networkProblems }),
+        listeners,
+      },
     };
+  }
+
+  /** The fact `networkProblems`. Blocked VLANs have their own. */
+  #listProblems(wanted: HostNetworks, observed: readonly ObservedNetwork[]): NetworkProblem[] {
+    const blocked = new Set(this.#facts.blockedNetworks?.map(({ network }) => network));
+    const ofNames = wanted.networks.length === 0 ? undefined : [...this.#nameProblems.values()].find(Boolean);
+    return [
+      ...(ofNames === undefined ? [] : [{ message: `its name server for guests fails: ${ofNames}`.slice(0, 512) }]),
+      ...observed
+        .filter(({ name, problem }) => problem !== '' && !blocked.has(name))
+        .map(({ name, problem }) => ({ network: name, message: problem })),
+    ].slice(0, NETWORK_PROBLEMS_MAX);
   }
 
   #findListeners(): NonNullable<NetworkFacts['listeners']> {
@@ -314,7 +336,7 @@ export class NetworkDriver implements NetworkPort {
     const hasTables = await exists(tablesFile);
     const isIdle = needsNoNetworking(all) && !hasTables && !this.#syncedLinkNames.includes(LINK_PREFIX);
     if (isIdle && trunkName === undefined) return {};
-    const before = await this.#readLinks();
+    const before = await this.#readMarkedLinks();
     const trunk = trunkName === undefined ? undefined : trunkOf(before, trunkName, this.#maker);
     const facts: NetworkFacts = trunk === undefined ? {} : { trunk };
     if (isIdle) return facts;
@@ -348,7 +370,7 @@ export class NetworkDriver implements NetworkPort {
     // A view's server must listen before the tables lead to it.
     await this.#serveNames(this.#viewServers, () => this.#viewServers.serve(wanted));
     const surroundings = await findSurroundings(this.#options.links ?? { cluster: null, storage: null });
-    const situation = { surroundings, guardedLinks, routedTaps: routedTaps(before) };
+    const situation = { surroundings, guardedLinks, routedTaps: routedTaps(before), ipv6Reach: await findIpv6Reach() };
     const firewall = await this.#firewall.keep({ ...wanted, lans }, situation);
     await this.#viewServers.prune(wanted);
     if (firewall !== undefined) facts.firewall = firewall.slice(0, 256);
@@ -361,6 +383,7 @@ export class NetworkDriver implements NetworkPort {
     if (wanted.networks.length === 0) await this.#nameServer.stop();
     else await this.#connectAll(before, wanted, trunk, problems);
     await startForwarding(wanted, guardedLinks);
+    await startIpv6Routing(wanted);
     const blocked = await this.#lans.connect(before, lans, problems);
     if (blocked.length > 0) facts.blockedNetworks = blocked.slice(0, BLOCKED_NETWORKS_MAX);
     const taps = lans.flatMap(({ guests }) => guests.map(({ tap }) => tap)).filter((tap) => before.links.has(tap));
@@ -425,13 +448,21 @@ export class NetworkDriver implements NetworkPort {
     );
   }
 
-  /** Updates a name server. A failure is only logged, because guests can work without DNS. */
+  /** Updates a name server. A failure keeps no guest from starting, because guests can work without DNS. */
   async #serveNames(server: object, update: () => Promise<void>): Promise<void> {
     const message = await update().then(() => '', describeError);
     if (message !== '' && message !== this.#nameProblems.get(server)) {
       this.#options.journal.log('warn', 'network.noNames', { message });
     }
     this.#nameProblems.set(server, message);
+  }
+
+  /** Reads the links, after marking those that an interrupted sync has left. */
+  async #readMarkedLinks(): Promise<FoundLinks> {
+    const found = await this.#readLinks();
+    const commands = markCommands(found, this.#maker);
+    await batch(this.#exec, ['ip'], commands);
+    return commands.length === 0 ? found : this.#readLinks();
   }
 
   async #readLinks(): Promise<FoundLinks> {

@@ -19,6 +19,7 @@ const BRIDGE_SYSCTLS = {
 } as const;
 const TABLE_HEADER = /^table (\S+) (\S+) \{$/;
 const FORWARD_POLICY_DROP = /type filter hook forward .*policy drop;/;
+const LOOSE_FILTER = /fib saddr (?:\. mark )?(?:oif|check)|rpfilter .*loose/;
 
 /**
  * Returns the tables whose forward chain drops by default, from the output of `nft list chains`. Each is `FAMILY NAME`,
@@ -89,6 +90,30 @@ async function harmOnBridges(
 }
 
 /**
+ * NixOS drops packets that do not come from where the host would send the answer. With br_netfilter, that hits what a
+ * router or another host has routed to a guest. n3x's module makes an exception.
+ */
+async function reversePathHindrance(
+  exec: Exec,
+  chains: string,
+  { networks, peers }: HostNetworks,
+): Promise<Hindrance | undefined> {
+  const hasRouter = networks.some(({ external }) => external !== undefined);
+  if (!hasRouter && (networks.length < 2 || peers.length === 0)) return undefined;
+  for (const part of chains.split(/^(?=table )/m).filter((one) => /chain \S*rpfilter /.test(one))) {
+    const [, family = '', name = ''] = TABLE_HEADER.exec(part.split('\n', 1)[0] ?? '') ?? [];
+    const { stdout } = await call(exec, ['nft', '--terse', 'list', 'table', family, name]);
+    const filters = stdout.split(/^\s*(?=chain )/m).filter((one) => /^chain \S*rpfilter/.test(one));
+    // A loose filter asks only for any route back, which a network of n3x has.
+    const isHarmless = (rules: string) => rules.includes('n3-br') || (!hasRouter && LOOSE_FILTER.test(rules));
+    if (family === 'ip6' || filters.length === 0 || filters.some(isHarmless)) continue;
+    const harm = 'through br_netfilter, its reverse path filter may drop packets for VMs from other networks';
+    return sysctlHindrance(harm, BRIDGE_SYSCTLS.ip, chains);
+  }
+  return undefined;
+}
+
+/**
  * Checks whether another firewall of the host blocks guests. `chains` is the output of `nft list chains`. Returns
  * undefined if none does.
  */
@@ -120,13 +145,5 @@ export async function findHindrance(exec: Exec, chains: string, wanted: HostNetw
       message: `table ${table} drops packets of VMs on networks${where}: make it accept those from and to n3-br*`,
     };
   }
-  // NixOS drops packets that do not come from where the host would send the answer.
-  if (filtersBridges && /chain \S*rpfilter /.test(chains) && networks.some(({ external }) => external !== undefined)) {
-    return sysctlHindrance(
-      'through br_netfilter, its reverse path filter may drop packets for VMs on VLANs',
-      BRIDGE_SYSCTLS.ip,
-      chains,
-    );
-  }
-  return undefined;
+  return filtersBridges ? await reversePathHindrance(exec, chains, wanted) : undefined;
 }

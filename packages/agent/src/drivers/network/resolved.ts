@@ -14,6 +14,11 @@ const SOCKET = '/run/systemd/resolve/io.systemd.Resolve';
 const LINK_FILES = '/run/systemd/resolve/netif';
 const CALL_TIMEOUT_MS = 5_000;
 
+/** Whether the host runs resolved. */
+export function hasResolved(): Promise<boolean> {
+  return exists(SOCKET);
+}
+
 /**
  * Configures resolved to send queries for guest names to the host's own name server. One network is enough, since each
  * server knows all names.
@@ -21,7 +26,7 @@ const CALL_TIMEOUT_MS = 5_000;
 export async function tellResolved(exec: Exec, { networks }: HostNetworks, found: FoundLinks): Promise<void> {
   const network = networks.find((one) => nameServerOf(one) !== undefined);
   const server = network && nameServerOf(network);
-  if (network === undefined || server === undefined || !(await exists(SOCKET))) return;
+  if (network === undefined || server === undefined || !(await hasResolved())) return;
   const { bridge } = namesOf(network);
   const link = found.links.get(bridge);
   if (link?.ifindex === undefined) return;

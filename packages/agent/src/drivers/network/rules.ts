@@ -21,6 +21,13 @@ export const DHCP_OFFERED_ADDRESS = '@th,192,32';
 /** Matches a TCP packet that opens no connection. */
 export const OPENS_NOTHING = 'tcp flags & (syn | ack) != syn';
 
+/** Matches the ICMP errors of each IP version. Without them, a connection stalls on a path with a smaller MTU. */
+const ICMP_ERRORS: Readonly<Record<Family, string>> = {
+  ipv4: 'icmp type { destination-unreachable, time-exceeded, parameter-problem }',
+  ipv6: 'icmpv6 type { destination-unreachable, packet-too-big, time-exceeded, parameter-problem }',
+};
+const ACCEPT_ICMP_ERRORS = FAMILIES.map((family) => `${ICMP_ERRORS[family]} accept`);
+
 /**
  * Rules that accept control packets, such as ARP and ICMP errors. They open no connection, but connections need them.
  */
@@ -30,8 +37,9 @@ export const CONTROL_PACKETS = [
   // Without these, bridges and switches forget where to send multicast, such as neighbour discovery.
   'ip protocol igmp ip daddr 224.0.0.0/4 accept',
   'icmpv6 type { mld-listener-query, mld-listener-report, mld-listener-done, mld2-listener-report } accept',
-  'icmp type { echo-reply, destination-unreachable, time-exceeded, parameter-problem } accept',
-  'icmpv6 type { echo-reply, destination-unreachable, packet-too-big, time-exceeded, parameter-problem } accept',
+  'icmp type echo-reply accept',
+  'icmpv6 type echo-reply accept',
+  ...ACCEPT_ICMP_ERRORS,
   // Only the first fragment of a packet has its ports. The other fragments are useless without it.
   'ip frag-off & 0x1fff != 0 accept',
   'ether type ip6 frag frag-off != 0 accept',
@@ -97,10 +105,12 @@ export function joinedChain({ limits }: HostNetworks): string[] {
       const [clients, servers] = [from, to].map((all) => ofFamily(all, family).join(', '));
       if (clients === '' || servers === '') return [];
       const ip = HEADER[family];
+      const forth = `${ip} saddr { ${clients} } ${ip} daddr { ${servers} }`;
       const back = `${ip} saddr { ${servers} } ${ip} daddr { ${clients} }`;
       const answers = ports === undefined ? ['meta l4proto tcp', 'meta l4proto != tcp'] : portMatches(ports, 'sport');
       return [
-        ...portMatches(ports).map((port) => `${ip} saddr { ${clients} } ${ip} daddr { ${servers} } ${port} accept`),
+        ...portMatches(ports).map((port) => `${forth} ${port} accept`),
+        ...[forth, back].map((way) => `${way} ${ICMP_ERRORS[family]} accept`),
         ...answers.map(
           (one) => `${back} ${one}${/^(?:meta l4proto )?tcp/.test(one) ? ` ${OPENS_NOTHING}` : ''} accept`,
         ),
@@ -191,7 +201,12 @@ export function bridgeRules(wanted: HostNetworks): string[] {
     ...chain('between', anyOf('iifname vmap', ports, ''), 'filter hook forward priority 0'),
     ...chain(
       'detours',
-      ['meta pkttype host jump joined', ...antiBypassRules(restricted)],
+      [
+        // The VXLAN answers a packet that is too large for the path, and hands that answer over as one for the host.
+        ...ACCEPT_ICMP_ERRORS.map((rule) => `meta pkttype host iifname "n3-up*" ${rule}`),
+        'meta pkttype host jump joined',
+        ...antiBypassRules(restricted),
+      ],
       'filter hook prerouting priority -199',
     ),
   ];

@@ -8,6 +8,7 @@ import type { Family } from '@n3x/core/model/network/ip';
 import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';
 import { familyOf, ofFamily, sharedAddresses, withoutPrefix } from './addresses.ts';
 import { clusterPortRules } from './cluster-ports.ts';
+import { ipv6Refusals } from './ipv6-routing.ts';
 import { lanRules } from './lan-tables.ts';
 import { exemptAddresses, type HostSituation, routedLimits, tapLimits } from './limit-rules.ts';
 import { namesOf, VXLAN_PORT } from './links.ts';
@@ -211,25 +212,36 @@ function masqueradeRules({ subnets, gateways, external }: HostNetwork, exempt: r
       // Servers such as NFS take a port below 1024 for the word of the host's root.
       `${leaves} meta l4proto { tcp, udp, udplite, sctp, dccp } masquerade to :1024-65535`,
       `${leaves} masquerade`,
-      // A guest that uses a port of its host to reach a neighbour must get the answer from the host.
-      `ct status dnat ip saddr ${subnet} ip daddr ${subnet} masquerade`,
     ];
   });
 }
 
+/** Returns the masquerading rules for published ports whose answers would not return through the host otherwise. */
+function portMasqueradeRules({ networks, lans = [], ports }: HostNetworks): string[] {
+  const onLans = new Set(lans.flatMap(({ guests }) => guests.flatMap(({ addresses }) => addresses)));
+  const routedSubnets = networks.flatMap(({ subnets, external }) => (external ? [] : ofFamily(subnets, 'ipv4')));
+  return [
+    // A guest would answer its neighbour directly, and a closed network takes no answers from other networks.
+    ...anyOf(
+      'ct status dnat oifname "n3-br*" ip saddr',
+      routedSubnets,
+      'meta l4proto { tcp, udp } masquerade to :1024-65535',
+    ),
+    // A guest on a bridge of the host, or with another way out, would answer any client directly.
+    ...anyOf(
+      'ct status dnat ip daddr',
+      ports.filter(({ address, hasOtherRoutes }) => hasOtherRoutes || onLans.has(address)).map((one) => one.address),
+      'masquerade',
+    ),
+  ];
+}
+
 /** The sets and chains of the `inet` table, for packets that the host receives or routes. */
 function routedTable(wanted: HostNetworks, situation: HostSituation): string[] {
-  const { networks, peers, ports, lans = [] } = wanted;
+  const { networks, peers } = wanted;
   const cluster = clusterPortRules(wanted);
   const limits = routedLimits(wanted, situation);
   const exempt = ofFamily(exemptAddresses(wanted), 'ipv4');
-  // Masquerade forwarded ports, because a guest on a bridge of the host would otherwise answer its client directly.
-  const lanGuestAddresses = lans.flatMap(({ guests }) => guests.flatMap(({ addresses }) => addresses));
-  const lanMasquerade = anyOf(
-    'ct status dnat ip daddr',
-    lanGuestAddresses.filter((one) => ports.some(({ address }) => address === one)),
-    'masquerade',
-  );
   return [
     setDefinition('peers4', 'ipv4_addr', ofFamily(peers, 'ipv4')),
     setDefinition('peers6', 'ipv6_addr', ofFamily(peers, 'ipv6')),
@@ -245,7 +257,11 @@ function routedTable(wanted: HostNetworks, situation: HostSituation): string[] {
     ),
     ...chain(
       'out',
-      [...cluster.out, ...lanMasquerade, ...networks.flatMap((network) => masqueradeRules(network, exempt))],
+      [
+        ...cluster.out,
+        ...portMasqueradeRules(wanted),
+        ...networks.flatMap((network) => masqueradeRules(network, exempt)),
+      ],
       'nat hook postrouting priority 100',
     ),
     ...portForwardingChains(wanted, cluster.to),
@@ -253,6 +269,7 @@ function routedTable(wanted: HostNetworks, situation: HostSituation): string[] {
     ...limits.lines,
     ...routedRules(networks, limits.rules),
     ...viewRules(wanted),
+    ...ipv6Refusals(wanted, situation.ipv6Reach),
   ];
 }
 
