@@ -13,6 +13,7 @@ import type { CommandResult } from '@n3x/core/machine/command-result';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { HostRole } from '@n3x/core/model/host/host';
 import type { ObjectChange } from '@n3x/core/model/object';
+import { asRunning } from '@n3x/core/model/vm/running-links';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import type { AccessNote } from '../access/access-host.ts';
 import type {
@@ -267,7 +268,7 @@ export class DaemonBackend implements ApiBackend {
   }
 
   async vmPort(vm: Vm, port: number): Promise<{ stream: Duplex; startedAtMs: number }> {
-    return this.#explainMissingVm(vm.name, this.#daemon.driver.openPort(vm, port));
+    return this.#explainMissingVm(vm.name, this.#daemon.driver.openPort(asRunning(vm), port));
   }
 
   /**

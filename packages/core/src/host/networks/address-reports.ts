@@ -8,6 +8,7 @@ import type { NetworkCommand } from '../../machine/network/commands.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { SeenAddress } from '../../model/network/vm-address.ts';
+import { runningLinksOf } from '../../model/vm/running-links.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { ObservedNetwork } from '../../ports/networks.ts';
 import { connectedInterfaces } from './connected.ts';
@@ -57,7 +58,8 @@ export class AddressReports {
     if (![...observed.values()].some(({ sightings }) => sightings !== undefined)) return [];
     return [...state.vmsOnHost(hostId)].flatMap((vm) => {
       const { name, uid, assignment, status, seenAddresses = [] } = vm;
-      if (assignment === null || status.pid === undefined) return [];
+      // The positions in a report are those of the new interfaces, which the guest must have first.
+      if (assignment === null || status.pid === undefined || runningLinksOf(vm) !== undefined) return [];
       const seen = seenAddressesOf(state, vm, observed);
       if (same(seen, seenAddresses)) return [];
       this.isSettled = false;

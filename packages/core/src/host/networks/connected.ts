@@ -3,8 +3,9 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host/host.ts';
 import { type BuiltInShape, type CustomProfile, findProfile } from '../../model/host/link-profile.ts';
 import { type Family, parseAddress } from '../../model/network/ip.ts';
-import type { Network } from '../../model/network/network.ts';
+import { carrierOf, type Network } from '../../model/network/network.ts';
 import type { AllocatedAddress } from '../../model/network/vm-address.ts';
+import { asRunning, runningLinksOf } from '../../model/vm/running-links.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 
 /**
@@ -32,10 +33,10 @@ interface Connected {
 }
 
 /**
- * Returns the interfaces of a VM on networks that n3x connects. A user's flake chooses its own taps: the first tap is
+ * Returns the interfaces that a VM's next guest gets on networks that n3x connects. A user's flake chooses its own taps: the first tap is
  * on the VM's first network, and so on.
  */
-export function connectedInterfaces(state: ClusterState, { spec, allocation, status }: Vm): readonly Connected[] {
+export function plannedInterfaces(state: ClusterState, { spec, allocation, status }: Vm): readonly Connected[] {
   const { source } = spec;
   return (allocation.addresses ?? []).flatMap((given) => {
     const on = state.table('network').get(given.network);
@@ -51,8 +52,17 @@ export function connectedInterfaces(state: ClusterState, { spec, allocation, sta
   });
 }
 
+/** Like {@link plannedInterfaces}, but a guest keeps its interfaces during an update for as long as it runs. */
+export function connectedInterfaces(state: ClusterState, vm: Vm): readonly Connected[] {
+  const links = runningLinksOf(vm);
+  if (links === undefined) return plannedInterfaces(state, vm);
+  // A network on a bridge can be deleted meanwhile, and another one may take its name.
+  return plannedInterfaces(state, asRunning(vm)).filter(({ on }) => on.createdIndex < links.index);
+}
+
 /** Returns the address that a DHCP server gave to this interface. */
-export function dhcpAddressOf({ seenAddresses }: Vm, { position }: AllocatedAddress): string | undefined {
+export function dhcpAddressOf(vm: Vm, { position }: AllocatedAddress): string | undefined {
+  const { seenAddresses } = runningLinksOf(vm) ?? vm;
   return seenAddresses?.find((one) => one.position === position)?.leased;
 }
 
@@ -60,6 +70,17 @@ export function dhcpAddressOf({ seenAddresses }: Vm, { position }: AllocatedAddr
 export function publishedAddress(state: ClusterState, vm: Vm): string | undefined {
   const given = connectedInterfaces(state, vm)[0]?.given;
   return given && (given.ipv4?.address ?? dhcpAddressOf(vm, given));
+}
+
+/**
+ * Whether a guest may answer the clients of its published ports by another interface. A generated guest does not, if the
+ * hosts are the gateway of all its networks: its default route is on the first one.
+ */
+export function hasOtherRoutes(state: ClusterState, vm: Vm): boolean {
+  const { source } = asRunning(vm).spec;
+  if (source.kind !== 'inline' || source.interfaces.length < 2) return false;
+  const routed = connectedInterfaces(state, vm).filter(({ on }) => carrierOf(on) && on.nameServer === undefined);
+  return source.boot !== undefined || routed.length < source.interfaces.length;
 }
 
 /**

@@ -4,6 +4,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import { FAMILIES, parseAddress } from '../../model/network/ip.ts';
 import { carrierOf, enforcedRules, type Network } from '../../model/network/network.ts';
 import { fits, isEverybody, type NetworkRule, namedProject } from '../../model/network/network-rule.ts';
+import { asRunning } from '../../model/vm/running-links.ts';
 import { hasUserNetworking, type Vm } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import type { AllowedTraffic, GuestLimits, UserGuest } from '../../ports/networks.ts';
@@ -21,7 +22,7 @@ export type Members = ReadonlyMap<string, readonly Member[]>;
 export function membersByNetwork(state: ClusterState): Members {
   const members = new Map<string, Member[]>();
   for (const vm of state.vms()) {
-    for (const given of vm.allocation.addresses ?? []) {
+    for (const given of asRunning(vm).allocation.addresses ?? []) {
       const known = members.get(given.network) ?? [];
       const addresses = [...FAMILIES.map((family) => given[family]?.address), dhcpAddressOf(vm, given)];
       known.push({ vm, addresses: addresses.filter((one) => one !== undefined) });

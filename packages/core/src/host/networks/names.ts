@@ -5,6 +5,7 @@ import { membersOf } from '../../machine/set/set.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { FAMILIES } from '../../model/network/ip.ts';
 import type { Network } from '../../model/network/network.ts';
+import { asRunning } from '../../model/vm/running-links.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { DEFAULT_PROJECT, localName, projectOf } from '../../model/vm/vm-name.ts';
 import type { HostNetworks, NameView, NetworkName } from '../../ports/networks.ts';
@@ -18,8 +19,8 @@ interface Entry {
   readonly addresses: readonly string[];
 }
 
-function vmEntries(owner: string, { allocation }: Vm): Entry[] {
-  return (allocation.addresses ?? []).map((given) => ({
+function vmEntries(owner: string, vm: Vm): Entry[] {
+  return (asRunning(vm).allocation.addresses ?? []).map((given) => ({
     owner,
     project: projectOf(owner),
     network: given.network,
@@ -102,7 +103,7 @@ export function namesOf(
   if (entries.every(({ project }) => isDefault(project)) && guests.every(({ name }) => isDefault(projectOf(name))))
     return { names, shortNames: shortNamesOf(entries, DEFAULT_PROJECT) };
   const views = new Map<string, NameView & { vms: string[] }>();
-  for (const { name, allocation } of guests) {
+  for (const { name, allocation } of guests.map(asRunning)) {
     const project = projectOf(name);
     const networks = new Set(allocation.addresses?.map(({ network }) => network));
     const shared = [...networks].filter((network) => (projects.get(network)?.size ?? 0) > 1).sort();

@@ -11,6 +11,7 @@ import { graceMsOnHost } from '../../machine/vm/grace.ts';
 import type { ClusterSources } from '../../model/cluster/sources.ts';
 import type { HostFacts } from '../../model/host/host.ts';
 import { streamOf } from '../../model/move/move.ts';
+import { asRunning, runningLinksOf } from '../../model/vm/running-links.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { isWatched } from '../../model/vm/vm.ts';
 import type { DriverVm } from '../../ports/driver.ts';
@@ -65,11 +66,24 @@ function dhcpAddressesOf({ seenAddresses }: Vm): string | undefined {
   return seenAddresses?.map(({ leased }) => leased).join();
 }
 
+/** The facts about a host's networks that outlast a restart of its n3xd. */
+function lastingNetworkFacts(facts: HostFacts | undefined): Partial<HostFacts> {
+  const { trunk, bridges, blockedNetworks, networkProblems, listeners } = facts ?? {};
+  return {
+    ...(trunk && { trunk }),
+    ...(bridges && { bridges }),
+    ...(blockedNetworks && { blockedNetworks }),
+    ...(networkProblems && { networkProblems }),
+    ...(listeners && { listeners }),
+  };
+}
+
 function isSameWatch({ vm, epoch, graceMs, stopLimit }: Watched, other: Watched | undefined): boolean {
   if (epoch !== other?.epoch || graceMs !== other.graceMs || stopLimit !== other.stopLimit) return false;
   if (vm === other.vm) return true;
   const { uid, generation, power, fenceChange } = other.vm;
   if (vm.fenceChange?.index !== fenceChange?.index) return false;
+  if (runningLinksOf(vm)?.index !== runningLinksOf(other.vm)?.index) return false;
   return (
     vm.uid === uid &&
     vm.generation === generation &&
@@ -298,7 +312,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     if (reportInputs.every((part, at) => part === this.#lastReportInputs[at])) return;
     // Until the drivers have reported, keep the facts that the log has. A restart of n3xd must not make the host lose
     // its trunk, its bridges or its fencing watchdog for a moment.
-    const { trunk, bridges, blockedNetworks, listeners } = host.facts ?? {};
+    const networkFacts = this.#networks.facts ?? lastingNetworkFacts(host.facts);
     const fence = isBroken
       ? { works: false, message: problem ?? '' }
       : (this.#hostInfo.facts.fence ?? host.facts?.fence);
@@ -311,12 +325,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       ...(leftovers === undefined || leftovers === 'none' ? {} : { others: leftovers }),
       ...(unmanaged && { unmanaged }),
       ...(lostInRecovery && { unrecorded: lostInRecovery }),
-      ...(this.#networks.facts ?? {
-        ...(trunk && { trunk }),
-        ...(bridges && { bridges }),
-        ...(blockedNetworks && { blockedNetworks }),
-        ...(listeners && { listeners }),
-      }),
+      ...networkFacts,
     };
     const info = { ...this.#hostInfo, facts: withRelayMark(state, facts) };
     const report = selfReport(host, info, commandFormat);
@@ -376,8 +385,9 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   #forDriver({ vm, epoch, graceMs, stopLimit }: Watched): DriverVm {
     const cached = this.#driverVms.get(vm);
     if (cached?.epoch === epoch && cached.graceMs === graceMs && cached.stopLimit === stopLimit) return cached;
-    const usual: DriverVm =
-      graceMs === undefined ? driverVm(vm, epoch) : { freezes: true, graceMs, ...driverVm(vm, epoch) };
+    // Probes must ask the guest at the addresses that it has now.
+    const running = driverVm(asRunning(vm), epoch);
+    const usual: DriverVm = graceMs === undefined ? running : { freezes: true, graceMs, ...running };
     const made = stopLimit === undefined ? usual : { ...usual, stopLimit };
     this.#driverVms.set(vm, made);
     return made;

@@ -37,7 +37,7 @@ export function releaseAddresses(tx: Transaction, { name, allocation, formerAddr
  * failed build may still roll back to them. A frozen guest on a former host does not count: it never thaws after a
  * change of its VM.
  */
-function mayNeedFormer({ assignment, power, generation, revision, status }: Vm): boolean {
+export function mayNeedFormer({ assignment, power, generation, revision, status }: Vm): boolean {
   if (assignment === null) return false;
   if (status.observedGeneration < generation) return true;
   if (power === 'stopped' && status.phase === 'stopped') return false;
@@ -45,11 +45,11 @@ function mayNeedFormer({ assignment, power, generation, revision, status }: Vm):
   return revision?.state !== 'ready' || activeRunner(status) !== status.currentRunner;
 }
 
-/** Releases the addresses that a VM has given up, once no guest can have them. */
+/** Releases the addresses that a VM has given up, and forgets its `runningLinks`, once no guest can have them. */
 export function settleFormerAddresses(tx: Transaction, name: string): void {
   const vm = tx.state.vm(name);
-  if (vm?.formerAddresses === undefined || mayNeedFormer(vm)) return;
-  const { formerAddresses, ...rest } = vm;
+  if (vm === undefined || (vm.formerAddresses ?? vm.runningLinks) === undefined || mayNeedFormer(vm)) return;
+  const { formerAddresses, runningLinks: _, ...rest } = vm;
   tx.put(rest);
   releaseFormer(tx, name, formerAddresses);
 }

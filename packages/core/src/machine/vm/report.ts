@@ -20,6 +20,7 @@ import { finishMove } from '../move/move.ts';
 import { giveUp } from '../move/moving.ts';
 import { withStartSeen } from '../move/starts.ts';
 import { settleFormerAddresses } from '../network/address-release.ts';
+import { withRunningLinks } from '../network/running-links.ts';
 import { builtOverQuotaText, growthExcesses } from '../project/quota.ts';
 import { memberFailed } from '../set/set.ts';
 import { same } from '../state/difference.ts';
@@ -189,7 +190,7 @@ function applyReport(tx: Transaction, hostId: number, report: VmReport): boolean
   const gate = vm.deleting ? undefined : report.gate;
   const status = mergedStatus(tx, vm, hostId, report);
   if (isRepeated(vm, status)) return gate !== undefined && recordBuildOutcome(tx, vm, gate);
-  const updated = enforceQuota(tx, vm, withStatus(vm, status));
+  const updated = enforceQuota(tx, vm, withRunningLinks(tx, vm, withStatus(vm, status)));
   // A build can need more than the spec said. The host's capacity is checked only if the VM is to stay there.
   const host = !isLeaving(vm) && !vm.deleting ? tx.state.host(hostId) : undefined;
   const shortage = host === undefined ? undefined : growthShortageText(tx.state, host, vm, updated);

@@ -31,6 +31,7 @@ import { imageRefusal } from '../image/uses.ts';
 import { inForce } from '../in-force.ts';
 import { type AddressDraft, applyAddressDraft } from '../network/address-allocation.ts';
 import { settleFormerAddresses } from '../network/address-release.ts';
+import { withRunningLinks } from '../network/running-links.ts';
 import { type Misfit, misfits } from '../placement/fit.ts';
 import { explainMisfit, remedy } from '../placement/fit-text.ts';
 import { quotaRefusal } from '../project/quota.ts';
@@ -180,7 +181,7 @@ export function draftUpdate(tx: Transaction, vm: Vm, asked: NextBuild): UpdateDr
 /** Stores a drafted update, with its changes to networks. */
 export function putUpdate(tx: Transaction, { vm, addresses }: Extract<UpdateDraft, { vm: Vm }>): void {
   applyAddressDraft(tx, addresses);
-  tx.put(vm);
+  tx.put(withRunningLinks(tx, tx.state.vm(vm.name) ?? vm, vm));
   settleFormerAddresses(tx, vm.name);
 }
 

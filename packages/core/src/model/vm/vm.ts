@@ -34,7 +34,14 @@ import { killedSchema } from './killed.ts';
 import { evaluatedSchema, failedUnitsSchema, pastRevisionFields, REVISIONS_MAX, revisionSchema } from './revision.ts';
 import { hardwareRevisionSchema, vmIoSchema } from './vm-io.ts';
 import { vmNameSchema } from './vm-name.ts';
-import { flakeSourceSchema, inlineSourceSchema, portSchema, VOLUMES_MAX, type Volume } from './vm-source.ts';
+import {
+  flakeSourceSchema,
+  inlineSourceSchema,
+  interfaceSchema,
+  portSchema,
+  VOLUMES_MAX,
+  type Volume,
+} from './vm-source.ts';
 
 export * from './vm-source.ts';
 
@@ -297,6 +304,21 @@ export const pastRevisionSchema = z.strictObject({
 /** A build that the VM ran, or should have run, earlier. */
 export type PastRevision = z.infer<typeof pastRevisionSchema>;
 
+/** What a guest is connected with. The lists are those of a spec and of an allocation, also for a flake's taps. */
+export const runningLinksSchema = z.strictObject({
+  /** The assignment of the guest, and the Raft index at which the VM began to differ from it. */
+  epoch: z.int().min(1),
+  index: z.int().min(1),
+  interfaces: z.array(interfaceSchema),
+  interfaceNames: z.array(z.string()),
+  macs: z.array(z.string()),
+  addresses: z.array(allocatedAddressSchema),
+  seenAddresses: z.array(seenAddressSchema),
+  ports: z.array(z.strictObject({ protocol: z.enum(['tcp', 'udp']), hostPort: portSchema, guestPort: portSchema })),
+});
+/** What a guest is connected with. */
+export type RunningLinks = z.infer<typeof runningLinksSchema>;
+
 /** The place of a VM in its set. */
 export const setMembershipSchema = z.strictObject({
   /** Name and uid of the set. */
@@ -485,6 +507,8 @@ export const vmSchema = z.strictObject({
   volumesGeneration: z.int().min(1).optional(),
   /** Addresses that it has given up. No other VM gets them while its guest may still use them. */
   formerAddresses: z.array(formerAddressSchema).max(FORMER_ADDRESSES_MAX).optional(),
+  /** Set while its guest still has other interfaces or addresses than an update has given it; see `running-links.ts`. */
+  runningLinks: runningLinksSchema.optional(),
   /** Its last known addresses on networks with a bridge. */
   seenAddresses: z.array(seenAddressSchema).optional(),
   /** The link profile with which its traffic is shaped, in both directions. Absent: the profile of each network. */

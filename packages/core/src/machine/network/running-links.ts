@@ -1,0 +1,59 @@
+/** Keeps a VM's `runningLinks`: what its guest is connected with, from an update until the guest has the new build. */
+import { activeRunner } from '../../model/follow/switching.ts';
+import { asRunning, runningLinksOf } from '../../model/vm/running-links.ts';
+import type { RunningLinks, Vm } from '../../model/vm/vm.ts';
+import { wantedBuild } from '../../model/vm/wanted-build.ts';
+import { inForce } from '../in-force.ts';
+import { same } from '../state/difference.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { mayNeedFormer } from './address-release.ts';
+
+type Links = Pick<RunningLinks, 'interfaces' | 'interfaceNames' | 'macs' | 'addresses' | 'ports'>;
+
+function linksOf({ spec: { source }, allocation, status }: Vm): Links {
+  const { interfaceNames, macs, addresses = [], hostPorts } = allocation;
+  if (source.kind === 'inline') {
+    const ports = source.forwards.map(({ protocol, guestPort }, at) => ({
+      protocol,
+      hostPort: hostPorts[at] ?? 0,
+      guestPort,
+    }));
+    return { interfaces: source.interfaces, interfaceNames, macs, addresses, ports };
+  }
+  const taps = status.evaluated?.taps ?? [];
+  return {
+    interfaces: taps.map(() => ({ type: 'tap' })),
+    interfaceNames: taps.map(({ name }) => name),
+    macs: taps.map(({ mac }) => mac),
+    addresses,
+    ports: [],
+  };
+}
+
+/** Whether the VM's process has yet to give way to the build that it should run. */
+function awaitsBuild(vm: Vm): boolean {
+  const { status } = vm;
+  if (status.pid === undefined || vm.revision === undefined || !mayNeedFormer(vm)) return false;
+  const wanted = wantedBuild(vm)?.runner;
+  return status.observedRestarts < vm.restarts || wanted === undefined || wanted !== activeRunner(status);
+}
+
+/** Returns `after` with the `runningLinks` that it needs. `before` is the VM before an update or a report. */
+export function withRunningLinks(tx: Transaction, before: Vm, after: Vm): Vm {
+  const isOnNetworks = (before.runningLinks ?? before.allocation.addresses ?? after.allocation.addresses) !== undefined;
+  if (!isOnNetworks || !inForce(tx.state, 9)) return after;
+  const { runningLinks: _, ...plain } = after;
+  const { assignment, status } = before;
+  const isSameGuest = status.pid !== undefined && activeRunner(status) === activeRunner(after.status);
+  if (assignment === null || !isSameGuest || !awaitsBuild(after)) return plain;
+  // Before the first evaluation, nothing is known of a flake's taps.
+  if (before.spec.source.kind === 'flake' && status.evaluated === undefined) return plain;
+  const runningLinks = runningLinksOf(before) ?? {
+    ...linksOf(before),
+    seenAddresses: before.seenAddresses ?? [],
+    epoch: assignment.epoch,
+    index: tx.index,
+  };
+  const kept = { ...plain, runningLinks };
+  return same(linksOf(asRunning(kept)), linksOf(plain)) ? plain : kept;
+}
