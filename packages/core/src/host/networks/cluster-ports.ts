@@ -7,6 +7,7 @@ import { backends } from '../../machine/set/backends.ts';
 import { membersOf } from '../../machine/set/set.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { parseAddress } from '../../model/network/ip.ts';
+import { asRunning } from '../../model/vm/running-links.ts';
 import { forwardsItself, type Vm } from '../../model/vm/vm.ts';
 import type { ClusterPort } from '../../ports/networks.ts';
 import { addressOf, publishedAddress } from './connected.ts';
@@ -21,7 +22,7 @@ function forwardIndexOf({ spec }: Vm, claim: PortClaim): number | undefined {
 
 /** Returns the address and port at which this host reaches the VM for a claimed port. Empty if it cannot be reached. */
 function targetsOf(state: ClusterState, hostId: number, vm: Vm, claim: PortClaim): ClusterPort['targets'] {
-  const { source } = vm.spec;
+  const { source } = asRunning(vm).spec;
   const forwardIndex = forwardIndexOf(vm, claim);
   const host = state.host(vm.assignment?.hostId);
   if (forwardIndex === undefined || host === undefined || source.kind !== 'inline' || vm.status.pid === undefined)

@@ -5,6 +5,7 @@ import { moveOf } from '../../model/move/move.ts';
 import { FAMILIES, type Family } from '../../model/network/ip.ts';
 import { carrierOf, enforcedRules, mtuOf, type Network } from '../../model/network/network.ts';
 import { fits, type GuestSelector, isEverybody, type NetworkRule } from '../../model/network/network-rule.ts';
+import { asRunning } from '../../model/vm/running-links.ts';
 import { forwardsItself, type Vm } from '../../model/vm/vm.ts';
 import {
   type AllowedTraffic,
@@ -17,7 +18,15 @@ import {
 } from '../../ports/networks.ts';
 import type { StartBlocker } from '../volumes/start-blocker.ts';
 import { clusterPortsOf } from './cluster-ports.ts';
-import { addressOf, connectedInterfaces, dhcpAddressOf, publishedAddress, shapeField } from './connected.ts';
+import {
+  addressOf,
+  connectedInterfaces,
+  dhcpAddressOf,
+  hasOtherRoutes,
+  plannedInterfaces,
+  publishedAddress,
+  shapeField,
+} from './connected.ts';
 import { guestLimits, type Member, type Members, membersByNetwork, userVmsOf } from './guest-limits.ts';
 import { lansOf } from './lans.ts';
 import { namesOf } from './names.ts';
@@ -73,7 +82,7 @@ function guestsOf(state: ClusterState, hostId: number) {
  */
 function publishedPortsOf(state: ClusterState, hostId: number): PublishedPort[] {
   return [...state.vmsOnHost(hostId)].flatMap((vm) => {
-    const { source } = vm.spec;
+    const { source } = asRunning(vm).spec;
     if (source.kind !== 'inline' || forwardsItself(source) || vm.status.pid === undefined) return [];
     const address = publishedAddress(state, vm);
     if (address === undefined) return [];
@@ -82,6 +91,7 @@ function publishedPortsOf(state: ClusterState, hostId: number): PublishedPort[] 
       address,
       guestPort,
       hostPort: vm.allocation.hostPorts[at] ?? 0,
+      ...(hasOtherRoutes(state, vm) && { hasOtherRoutes: true as const }),
     }));
   });
 }
@@ -194,7 +204,7 @@ export function networkBlocker(
   vm: Vm,
   observed: ReadonlyMap<string, ObservedNetwork>,
 ): StartBlocker | undefined {
-  for (const { on } of connectedInterfaces(state, vm)) {
+  for (const { on } of plannedInterfaces(state, vm)) {
     const found = observed.get(on.name);
     if (found === undefined || found.createdIndex !== on.createdIndex) {
       return { phase: 'building', reason: 'ConnectingNetwork', message: `waits for its network ${on.name}` };
