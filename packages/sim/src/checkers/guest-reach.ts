@@ -4,9 +4,11 @@
  * evaluates the rules with its own code.
  */
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
+import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { NetworkSpec } from '@n3x/core/model/network/network';
 import type { GuestSelector } from '@n3x/core/model/network/network-rule';
+import { asRunning } from '@n3x/core/model/vm/running-links';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { type ObservedHost, Violation, type VmProcessEvent, type WorldObserver } from '../world/observer.ts';
@@ -66,10 +68,10 @@ function* wrongConnections(host: ObservedHost, state: ClusterState, guest: Guest
   const to = state.vm(guest.name);
   const network = state.table('network').get(guest.network);
   if (to?.uid !== guest.uid || to.assignment?.hostId !== host.id || network === undefined) return;
-  // An update has removed this address, and the guest has not restarted yet.
-  if (!to.allocation.addresses?.some(({ ipv4 }) => ipv4?.address === guest.address)) return;
+  // Before format 9, an update takes an address from a guest that has not restarted yet.
+  if (!inForce(state, 9) && !to.allocation.addresses?.some(({ ipv4 }) => ipv4?.address === guest.address)) return;
   for (const from of state.vms()) {
-    const address = from.allocation.addresses?.find((one) => one.network === guest.network)?.ipv4?.address;
+    const address = asRunning(from).allocation.addresses?.find((one) => one.network === guest.network)?.ipv4?.address;
     if (address === undefined || from === to) continue;
     for (const port of TRIED_PORTS) {
       const reaches = host.networks.admits(address, guest.address, port);

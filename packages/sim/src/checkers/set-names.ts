@@ -4,6 +4,7 @@
  */
 
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { asRunning } from '@n3x/core/model/vm/running-links';
 import type { Vm } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
@@ -37,7 +38,7 @@ export class SetNameChecker implements WorldObserver {
     const vm = state.vm(action.name);
     if (vm?.memberOf === undefined || !hasOtherMember(state, vm)) return;
     if (!host.driver.isServing(vm.name, vm.assignment?.epoch)) return;
-    for (const { network, ipv4 } of vm.allocation.addresses ?? []) {
+    for (const { network, ipv4 } of asRunning(vm).allocation.addresses ?? []) {
       const name = `${vm.memberOf.set}.${network}`;
       // How long ago the host has taken this address out of the set's DNS name.
       const removedForMs = Math.round(host.networks.msSinceDnsRemoval(name, ipv4?.address ?? ''));
