@@ -29,6 +29,13 @@ async function setUp(t: Test) {
   return { lab, state, run, must, spec, guest };
 }
 
+t.test('exchanging the only item of a list gets no note about a flag that was not used', async (t) => {
+  const { must } = await setUp(t);
+  await must('vm create web --no-ssh --no-start --label a=1 --net tap');
+  t.notMatch(await must('vm update web --remove-net tap --add-net user --remove-label a --add-label b=2'), 'replaces');
+  t.match(await must('vm update web --net tap'), '--net replaces the list');
+});
+
 t.test('--label replaces the labels and says so, and --add-label keeps them', async (t) => {
   const { must, spec } = await setUp(t);
   await must('vm create web --no-ssh --no-start --label a=1 --label b=2');

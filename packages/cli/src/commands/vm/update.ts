@@ -9,7 +9,7 @@ import type { Context } from '../../invocation/context.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { namesImages } from '../../sdk/requests/boot.ts';
-import { droppedItemNotes, namedHarms } from '../../sdk/requests/named-harms.ts';
+import { droppedItemNotes, namedHarms, withFittingNotes } from '../../sdk/requests/named-harms.ts';
 import { parseSetLimits, type SetFlags } from '../../sdk/requests/set-limits.ts';
 import { changedSpec, keptFailover } from '../../sdk/requests/vm-change.ts';
 import { checkedSpec, type VmFlags } from '../../sdk/requests/vm-request.ts';
@@ -141,7 +141,7 @@ async function change(context: Context, asked: Change, attempts: number): Promis
   const waitDeadline = asked.waits ? deadlines.whole : undefined;
   for (let attempt = 1; ; attempt++) {
     try {
-      const answer = await send(context, asked, deadlines.request);
+      const answer = withFittingNotes(await send(context, asked, deadlines.request), asked.flags);
       if (asked.flags.dryRun) return await showDryRun(context, asked.name, answer);
       context.warn(answer.notes ?? []);
       return await ('vm' in answer

@@ -1,6 +1,6 @@
 /** What the flags of `vm update` say about harms. Only n3xctl knows the flags: n3xd gets a whole spec. */
 import { firstFew } from '@n3x/core/base/first-few';
-import type { Note, NoteCode } from '@n3x/core/model/note';
+import type { Note, NoteCode, WithNotes } from '@n3x/core/model/note';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { EDITABLE_LISTS } from './list-edits.ts';
 import { textsOf } from './vm-flags.ts';
@@ -25,6 +25,14 @@ export function namedHarms(flags: object): NoteCode[] {
     named.push('FailoverEnds', 'ReplicasEnd');
   if (Reflect.get(flags, 'disposable') === true) named.push('DataDisposable', 'ReplicasEnd');
   return named;
+}
+
+/** Returns an answer without its notes on replaced lists, if the flags have only added and removed single items. */
+export function withFittingNotes<Answer extends WithNotes>(answer: Answer, flags: object): Answer {
+  const { notes = [], noteCodes = [] } = answer;
+  const fits = (_: string, at: number) => noteCodes[at] !== ('ListReplaced' satisfies NoteCode);
+  if (noteCodes.every(fits) || EDITABLE_LISTS.some(({ row }) => replaces(flags, row.name))) return answer;
+  return { ...answer, notes: notes.filter(fits), noteCodes: noteCodes.filter(fits) };
 }
 
 /** Returns a note for each list whose flag drops items that the user has not named, and that need consent. */
