@@ -6,7 +6,7 @@
 import { NETWORK_LIST_MAX } from '@n3x/core/api/network-schemas';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
-import { underlayOf } from '@n3x/core/host/networks/host-networks';
+import { underlayOf } from '@n3x/core/host/networks/paths';
 import type { Command } from '@n3x/core/machine/command';
 import { unmatchedSelector } from '@n3x/core/machine/network/rules';
 import type { ClusterState } from '@n3x/core/machine/state/state';

@@ -10,7 +10,8 @@ import { parseAddress } from '../../model/network/ip.ts';
 import { asRunning } from '../../model/vm/running-links.ts';
 import { forwardsItself, type Vm } from '../../model/vm/vm.ts';
 import type { ClusterPort } from '../../ports/networks.ts';
-import { addressOf, publishedAddress } from './connected.ts';
+import { publishedAddress } from './connected.ts';
+import { addressOf } from './paths.ts';
 
 /**
  * Returns the index of the VM's forward that claims this port. It can differ between the members of a set during an

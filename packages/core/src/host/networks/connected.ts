@@ -1,26 +1,10 @@
-/** Looks up the addresses of hosts, and the network interfaces of VMs. */
+/** Looks up the network interfaces of VMs. */
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Host } from '../../model/host/host.ts';
 import { type BuiltInShape, type CustomProfile, findProfile } from '../../model/host/link-profile.ts';
-import { type Family, parseAddress } from '../../model/network/ip.ts';
 import { carrierOf, type Network } from '../../model/network/network.ts';
 import type { AllocatedAddress } from '../../model/network/vm-address.ts';
 import { asRunning, runningLinksOf } from '../../model/vm/running-links.ts';
 import type { Vm } from '../../model/vm/vm.ts';
-
-/**
- * Returns the first IP address of a host by which others can reach it. Its `addresses` are texts such as
- * `/ip4/192.0.2.1/...`.
- */
-export function addressOf({ addresses }: Host, family: Family): string | undefined {
-  const protocol = family === 'ipv4' ? 'ip4' : 'ip6';
-  for (const text of addresses) {
-    const [, kind, address = ''] = text.split('/');
-    const isLocalOnly = address.startsWith('127.') || address === '::1' || address.startsWith('fe80:');
-    if (kind === protocol && !isLocalOnly && parseAddress(address)?.family === family) return address;
-  }
-  return undefined;
-}
 
 /** An interface of a VM on a network that n3x connects. */
 interface Connected {

@@ -1,6 +1,5 @@
 /** Computes the network configuration that a host must have, and decides whether a VM may start on its networks. */
 import type { ClusterState } from '../../machine/state/state.ts';
-import type { Host } from '../../model/host/host.ts';
 import { moveOf } from '../../model/move/move.ts';
 import { FAMILIES, type Family } from '../../model/network/ip.ts';
 import { carrierOf, enforcedRules, mtuOf, type Network } from '../../model/network/network.ts';
@@ -19,7 +18,6 @@ import {
 import type { StartBlocker } from '../volumes/start-blocker.ts';
 import { clusterPortsOf } from './cluster-ports.ts';
 import {
-  addressOf,
   connectedInterfaces,
   dhcpAddressOf,
   hasOtherRoutes,
@@ -30,6 +28,7 @@ import {
 import { guestLimits, type Member, type Members, membersByNetwork, userVmsOf } from './guest-limits.ts';
 import { lansOf } from './lans.ts';
 import { namesOf } from './names.ts';
+import { addressOf, underlayOf } from './paths.ts';
 
 /** Returns the destinations outside the network that the VM may reach, if a rule limits them. */
 function outsideLimitOf(vm: Vm, on: Network): Pick<GuestLink, 'outside'> {
@@ -118,11 +117,6 @@ function allowedBy(
       .filter(({ outside }) => outside === undefined)
       .map(({ from, to, ports }) => ({ from: addressesOf(from), to: addressesOf(to), ports })),
   ];
-}
-
-/** The address that a host uses for traffic between hosts. Undefined when it has none that the others can reach. */
-export function underlayOf(host: Host): string | undefined {
-  return addressOf(host, 'ipv4') ?? addressOf(host, 'ipv6');
 }
 
 /** Returns the complete network configuration that this host must have. */

@@ -6,7 +6,8 @@ import { FAMILIES } from '../../model/network/ip.ts';
 import { enforcedRules, type Network } from '../../model/network/network.ts';
 import { fits, type GuestSelector, isEverybody } from '../../model/network/network-rule.ts';
 import type { GuestLink, HostLan } from '../../ports/networks.ts';
-import { addressOf, connectedInterfaces, shapeField } from './connected.ts';
+import { connectedInterfaces, shapeField } from './connected.ts';
+import { addressOf } from './paths.ts';
 
 /** Resolves the rules of a LAN to MACs, because a guest there can choose its IP address but not its MAC. */
 function rulesOf(state: ClusterState, { name, spec }: Network): Pick<HostLan, 'allowed' | 'members'> {
