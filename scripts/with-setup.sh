@@ -114,13 +114,14 @@ if [ -n "${N3X_SETUP:-}" ] && [ "$(id -u)" = 0 ]; then
   have drbdadm || need 'drbd-utils' drbd-utils
   have conntrack || need 'conntrack' conntrack
   have arping || need 'arping' iputils-arping
+  have tcpdump || need 'tcpdump' tcpdump
   have ping || need 'ping' iputils-ping
 fi
 # Machines that boot from the network, or have block pools or Ceph. With UEFI, the package systemd-boot would replace this machine's own boot loader.
 case " $* " in *' --suite machines '*)
   if have apt-get; then
     for package in ipxe ipxe-qemu udev gdisk grub2-common grub-pc-bin grub-efi-amd64-bin kexec-tools curl \
-      lvm2 thin-provisioning-tools gcc make libelf1 ceph-common ceph-mon ceph-mgr ceph-osd; do
+      lvm2 thin-provisioning-tools gcc make libelf1 ceph-common ceph-mon ceph-mgr ceph-osd wireguard-tools; do
       dpkg -s $package 2>/dev/null | grep -q 'ok installed' || need $package $package
     done
     have bootctl || [ -d /sys/firmware/efi ] || need 'bootctl' systemd-boot

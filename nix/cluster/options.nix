@@ -49,7 +49,7 @@
     };
     mtu = {
       type = "int";
-      description = "largest packet of the VMs (default: 1430 with `vxlan`, 1500 with `vlan`)";
+      description = "largest packet of the VMs (default: up to 1430 with `vxlan`, as the hosts allow, and 1500 with `vlan`)";
     };
     gateway = {
       type = "strings";

@@ -137,8 +137,8 @@ await t.test('the VMs of a network get another subnet, or the same one with othe
   const { uid } = (await volumeOf('app', 'root')) ?? {};
   const address = async () => (await host.vm('app')).allocation.addresses?.[0];
   const same = { SPARE: 'spare', SUBNET: '10.99.0.0/24', ADDRESS: '10.7.0.5' };
-  await follow('network set lan --mtu 1300', { ...same, VM: 'app', '...': '--ipv4 10.7.0.0/24 --vxlan auto' });
-  t.has(await address(), { network: 'lan', mtu: 1300 });
+  await follow('network set lan --gateway external', { ...same, VM: 'app', '...': '--ipv4 10.7.0.0/24 --vxlan auto' });
+  t.has(await address(), { network: 'lan', mtu: 1430 });
   await follow('network set lan --ipv4 10.8.0.0/24', { VM: 'app', NEW: 'wide', '...': '--ipv4 10.8.0.0/24' });
   t.match((await address())?.ipv4?.address, /^10\.8\./);
   t.equal((await volumeOf('app', 'root'))?.uid, uid);

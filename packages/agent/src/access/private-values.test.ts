@@ -54,7 +54,7 @@ const ROWS: Readonly<Record<string, string>> = {
     deleteVolume deliverSecret detachVolume drainHost drawRecoveryKey examineHost examineJoin examineLocal
     explainSet explainVm exportVm failoverVm forgetDeploy getAudit getBackupFile getBackupJob getBackupManifest getCoverage
     getDevice getDiscovery getDrain getFollow getHealth getHistory getHost getHostAnnotations getHostDrift
-    getHostForecast getHostPower getHostProgress getHostUsage getHostUsageHistory getImage getLocal getLocalAudit
+    getHostForecast getHostPower getHostProgress getHostRoutes getHostUsage getHostUsageHistory getImage getLocal getLocalAudit
     getLocalAuditProof getLock getMetrics getNetwork getOpenApi getPolicy getPowerSwitch getProjectAnnotations
     getSecret getSnapshot getSupportPart getUsage getUser getVersion getVmAnnotations getVmExport getVmGuest
     getVmUsage getVmUsageHistory getVolume grantRole growVolume handOver importVm initCluster inviteSelf inviteUser

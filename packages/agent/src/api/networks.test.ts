@@ -96,7 +96,7 @@ t.test('a host says which others it reaches over a network', async (t) => {
         to: 'n3',
         bytes: 1300,
         problem:
-          /^only packets of up to 1300 bytes arrive, and VMs send up to 1430: .*`n3xctl network create far \.\.\. --mtu 1300`/,
+          /^only packets of up to 1300 bytes arrive, and VMs send up to 1430: .*`n3xctl network set far --mtu 1300`/,
       },
     ],
   });
@@ -116,6 +116,15 @@ t.test('packets must fit through the host, and other machines on a VLAN are judg
   const ipv4 = { subnet: '10.7.0.0/24', exclude: ['10.7.0.200'] };
   const create = (link: object) => call(socket, 'POST', '/v1/networks', { name: 'lan', spec: { ipv4, link } });
   t.match(await create({ vxlan: 'auto', mtu: 1451 }), { status: 422, json: { error: { message: /Use --mtu 1450/ } } });
+  const routed = { name: 'far', spec: { ipv4: { subnet: '172.30.5.0/24' }, link: { vxlan: 'auto' } } };
+  t.match(await call(socket, 'POST', '/v1/networks', routed), {
+    status: 422,
+    json: { error: { message: /host n1 routes 172\.30\.0\.0\/16 through wg0.*Choose another subnet$/ } },
+  });
+  await call(socket, 'POST', '/v1/networks', { ...routed, spec: { ...routed.spec, ipv4: { subnet: '10.9.0.0/24' } } });
+  const setMtu = (mtu: number) => call(socket, 'POST', '/v1/networks/far/settings', { mtu });
+  t.match(await setMtu(1451), { status: 422, json: { error: { message: /Use --mtu 1450/ } } });
+  t.match(await setMtu(1450), { status: 200, json: { network: { mtu: 1450 } } });
   t.match(await create({ vlan: 20, gateway: 'external' }), { status: 201 });
   host.neighbours = {
     silentRouter: '10.7.0.1',

@@ -382,7 +382,10 @@ export class TestHost implements ApiBackend {
     addressProblem: async () => undefined,
     problemOf: () => '',
     largestPacket: async (address, most) => Math.min(most, this.packets.get(address) ?? 0),
-    linkWith: async () => ({ name: 'eth0', mtu: 1500 }),
+    routes: async () => ({
+      subnets: [{ subnet: '172.30.0.0/16', link: 'wg0' }],
+      paths: [{ address: '192.0.2.2', link: 'eth0', mtu: 1500 }],
+    }),
     neighbours: async () => this.neighbours,
   };
 

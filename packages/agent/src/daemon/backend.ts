@@ -34,7 +34,8 @@ import { N3X_VERSION } from '../base/version.ts';
 import { deviceHostOf } from '../drivers/devices/vm-devices.ts';
 import { HostPower } from '../drivers/host/host-shutdown.ts';
 import { addressProblem } from '../drivers/network/cluster-address.ts';
-import { findLinkWithAddress, largestPacket } from '../drivers/network/largest-packet.ts';
+import { describeRoutes } from '../drivers/network/kernel-routes.ts';
+import { largestPacket } from '../drivers/network/largest-packet.ts';
 import { findNeighbours } from '../drivers/network/neighbours.ts';
 import type { Pool } from '../drivers/storage/pools/pool.ts';
 import type { SnapshotDriver } from '../drivers/storage/snapshots/snapshot-driver.ts';
@@ -320,7 +321,7 @@ export class DaemonBackend implements ApiBackend {
     problemOf: (network) => this.#daemon.requireMember().networks.problemOf(network),
     largestPacket: (address, most, signal) => largestPacket(exec, { address, most, signal }),
     addressProblem: (address) => addressProblem(exec, address),
-    linkWith: (address) => findLinkWithAddress(exec, address),
+    routes: (local, peers) => describeRoutes(exec, local, peers),
     neighbours: (network, signal) => findNeighbours(exec, network, signal),
   };
 

@@ -16,6 +16,7 @@ import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
 import type { HostFacts, HostSettings } from '@n3x/core/model/host/host';
 import { hasKvm } from '@n3x/core/model/host/host';
+import type { HostPaths } from '@n3x/core/model/host/paths';
 import type { Secret } from '@n3x/core/model/secret/secret';
 import type { DriverPort, ObservedVm } from '@n3x/core/ports/driver';
 import type { FencePort } from '@n3x/core/ports/fence';
@@ -28,6 +29,7 @@ import type { AuditLog } from '../audit/audit-log.ts';
 import type { ChangeRecorder } from '../audit/change-recorder.ts';
 import { storedPosition } from '../audit/stored-position.ts';
 import { BackupDriver } from '../backups/backup-driver.ts';
+import { exec } from '../base/exec.ts';
 import type { MemberView } from '../base/mark.ts';
 import type { SendOwnRequest } from '../base/own-request.ts';
 import type { Pace } from '../base/pace.ts';
@@ -35,6 +37,7 @@ import type { AgentConfig } from '../config/config.ts';
 import { DeployDriver } from '../deploy/deploy-driver.ts';
 import { removeShaping, shapingPort } from '../drivers/network/host-shaping.ts';
 import { NetworkDriver } from '../drivers/network/network-driver.ts';
+import { PathFinder } from '../drivers/network/path-finder.ts';
 import { NotifyDriver } from '../drivers/notify/notify-driver.ts';
 import type { VolumeSource } from '../drivers/storage/copy/copy-link.ts';
 import type { ImageDriver } from '../drivers/storage/images/image-driver.ts';
@@ -153,6 +156,10 @@ export class Member {
   readonly #notify = new NotifyDriver((token, failure) => this.shell.handle({ type: 'notifyDone', token, failure }));
   readonly #follows: FollowDriver;
   readonly #deploys: DeployDriver;
+  readonly #pathFinder: PathFinder;
+  #paths: HostPaths | undefined;
+  /** What {@link tell} has last passed to the loop, without the paths. */
+  #info: HostInfo | undefined;
   #addresses: readonly string[] = [];
   #superseded = false;
 
@@ -169,7 +176,19 @@ export class Member {
     this.contacts = contacts;
     this.netboot = components.netboot;
     this.#auditRecorder = components.recorder;
+    this.#pathFinder = new PathFinder({
+      exec,
+      journal,
+      chosenLink: config.network.cluster,
+      ownAddresses: () => this.#addresses,
+      connected: (most) => transport.connectedPeers(most),
+      onFound: (paths) => {
+        this.#paths = paths;
+        this.#reportInfo();
+      },
+    });
     this.networks = new NetworkDriver({
+      onLinksChanged: () => void this.#pathFinder.lookAgain(),
       peerId: components.data.identity.firstPeerId ?? node.peerId,
       journal,
       directory: dirname(config.api.socket),
@@ -392,6 +411,9 @@ export class Member {
         contacts.changed(id, connected);
         member?.shell.handle({ type: 'peer', id, connected });
       },
+      onContact: () => {
+        if (member !== null) void member.#pathFinder.update();
+      },
       joinedLater: (id) => member === null || joinedLater(member.shell.state, id),
       /**
        * The member `id` does not know this host. If its state is older than this host's join, that means nothing.
@@ -447,10 +469,18 @@ export class Member {
     // Leave out the cluster's virtual IP, because it may soon move to another host.
     const virtualIpPart = `/${this.shell.state.cluster?.settings.address}/`;
     const addresses = info.addresses.filter((one) => !one.includes(virtualIpPart));
-    this.shell.handle({ type: 'hostInfo', ...info, addresses });
+    this.#info = { ...info, addresses };
+    this.#reportInfo();
     this.#addresses = addresses;
     this.#transport.announce(addresses);
     this.#discovery?.moved(addresses);
+    void this.#pathFinder.update();
+  }
+
+  #reportInfo(): void {
+    if (this.#info === undefined) return;
+    const facts = { ...this.#info.facts, ...(this.#paths && { paths: this.#paths }) };
+    this.shell.handle({ type: 'hostInfo', ...this.#info, facts });
   }
 
   /** The cluster's state and this host's id. Undefined until the state is as new as this host's join. */
@@ -554,6 +584,7 @@ export class Member {
 
   /** Removes what only members have from this host: usage history, secrets, networks and traffic shaping. */
   async leave(): Promise<void> {
+    this.#pathFinder.stop();
     this.shell.stop();
     await this.history.leave();
     await this.secrets.leave();

@@ -41,6 +41,8 @@ export interface Libp2pTransportOptions {
   onMessage(from: NodeId, message: PeerMessage, peerId: string): void;
   /** The connection to a peer has opened or closed. */
   onPeer(id: NodeId, connected: boolean): void;
+  /** A member has got a new connection or new addresses. */
+  onContact?(): void;
   /** Whether this host's cluster is a recovered version of the one with that id. Default: never. */
   supersedes?(clusterId: string): boolean;
   /** A member belongs to another cluster now, which is a recovered version of this host's. */
@@ -140,6 +142,7 @@ export class Libp2pTransport implements TransportPort {
       if (peer === undefined) return;
       this.#links.get(peer.id)?.wake();
       this.#addressNews.met(peerId);
+      this.#options.onContact?.();
     });
     this.#lastCheckMs = performance.now();
     this.#checkTimer = setInterval(() => this.#check(), this.#tuning.checkMs);
@@ -201,6 +204,7 @@ export class Libp2pTransport implements TransportPort {
       this.#updateLink(peer.id);
       this.#links.get(peer.id)?.setAddresses(this.#addressesOf(peer));
     }
+    this.#options.onContact?.();
   }
 
   #dials(id: NodeId): boolean {
@@ -244,6 +248,20 @@ export class Libp2pTransport implements TransportPort {
   /** Whether any peer is disconnected. */
   get isMissingPeers(): boolean {
     return [...this.#links.values()].some(({ connected }) => !connected);
+  }
+
+  /** The first `most` members with an open connection, by id, each with the other ends of its connections. */
+  connectedPeers(most: number): (PeerAddress & { readonly remotes: readonly string[] })[] {
+    return [...this.#links.keys()]
+      .sort((a, b) => a - b)
+      .values()
+      .flatMap((id) => {
+        const peer = this.peer(id);
+        const remotes = this.#options.node.connections(peer?.peerId ?? '').map(({ remoteAddr }) => String(remoteAddr));
+        return peer === undefined || remotes.length === 0 ? [] : [{ ...peer, remotes }];
+      })
+      .take(most)
+      .toArray();
   }
 
   /** The member with a peer id, if there is one. */
@@ -304,6 +322,7 @@ export class Libp2pTransport implements TransportPort {
     if (peer === undefined || link === undefined) return;
     link.setAddresses(this.#addressesOf(peer));
     link.moved();
+    this.#options.onContact?.();
     this.#updateQueueExemptions();
   }
 

@@ -11,6 +11,7 @@ import { standbyView } from '@n3x/core/forecast/standby';
 import { activitiesOf, ownWorkOf } from '@n3x/core/machine/activity/activities';
 import { hasPartialBackup } from '@n3x/core/machine/backup/gaps';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
+import { guestMtu } from '@n3x/core/machine/network/mtu';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase, effectiveStatus } from '@n3x/core/machine/vm/effective';
 import { assignedMib } from '@n3x/core/machine/volume/room';
@@ -224,7 +225,8 @@ export function networkView(state: ClusterState, network: Network): NetworkView 
     free[family] =
       remaining < 0n ? 0 : Number(remaining > BigInt(Number.MAX_SAFE_INTEGER) ? Number.MAX_SAFE_INTEGER : remaining);
   }
-  return { ...network, uses, held, free };
+  const mtu = guestMtu(state, network.spec);
+  return { ...network, uses, held, free, ...(mtu !== undefined && { mtu }) };
 }
 
 /**

@@ -144,7 +144,11 @@ export function networkDetails(network: NetworkView | NetworkDetail, nowMs: numb
   const fields = renderFields([
     ['Name', network.name],
     ...subnets,
-    ['Link', link && `${link}, ${isBridged ? 'addresses from your router' : `packets of up to ${mtuOf(spec)} bytes`}`],
+    [
+      'Link',
+      link &&
+        `${link}, ${isBridged ? 'addresses from your router' : `packets of up to ${network.mtu ?? mtuOf(spec)} bytes`}`,
+    ],
     ['ACL', link && accessText(spec)],
     ['Shape', shapeText(spec.shape)],
     ['DNS', spec.dns?.join(', ') ?? (perFamily((family) => network.nameServer?.[family]) || undefined)],

@@ -28,8 +28,28 @@ export const networkCheckSchema = z.object({
 /** What a host found about a network. */
 export type NetworkCheck = z.infer<typeof networkCheckSchema>;
 
+/** Where a host sends packets. */
+export const hostRoutesSchema = z.object({
+  host: z.string(),
+  /** The subnets that it routes through other links than n3x's, without default routes. */
+  subnets: z.array(z.object({ subnet: z.string(), link: z.string() })),
+  /** Its paths to the other hosts, each with its largest packet in bytes. A host without others names its own address. */
+  paths: z.array(z.object({ address: z.string(), link: z.string(), mtu: z.int() })),
+});
+export type HostRoutes = z.infer<typeof hostRoutesSchema>;
+
 /** The routes by operation id. */
 export const HOST_NETWORK_ROUTES = routeTable('hosts', {
+  getHostRoutes: {
+    method: 'GET',
+    path: '/v1/hosts/:name/routes',
+    summary: 'Show the subnets that a host routes, and its paths to the other hosts',
+    description: 'A new network must fit these.',
+    access: { action: 'read', resource: 'host', verb: 'check' },
+    params: z.strictObject({ name: nameSchema }),
+    answer: { type: 'json', schema: hostRoutesSchema },
+    errors: [...READ, 'N3X_NOT_FOUND', 'N3X_UNREACHABLE', 'N3X_DRIVER'],
+  },
   checkNetwork: {
     method: 'GET',
     path: '/v1/hosts/:name/networks/:network/check',

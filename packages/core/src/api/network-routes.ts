@@ -61,7 +61,8 @@ export const NETWORK_ROUTES = routeTable('networks', {
   setNetwork: {
     method: 'POST',
     path: '/v1/networks/:name/settings',
-    summary: 'Change the gateways, name servers, excluded addresses, hold time, rules or link profile of a network',
+    summary:
+      'Change the gateways, name servers, excluded addresses, hold time, MTU, rules or link profile of a network',
     description: 'VMs that already have an address keep it, with its gateway and name servers.',
     access: { action: 'govern', resource: 'network', verb: 'set' },
     params: nameParams,

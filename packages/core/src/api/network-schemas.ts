@@ -10,6 +10,8 @@ const countSchema = z.int().min(0);
 
 /** A network as clients see it. */
 export const networkViewSchema = networkSchema.extend({
+  /** The MTU that a new guest gets. Only on a VXLAN or VLAN. */
+  mtu: z.int().optional(),
   /** Number of VM interfaces on the network. */
   uses: countSchema,
   /** Number of released addresses that are held back for a while before they are given out again. */

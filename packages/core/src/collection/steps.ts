@@ -57,7 +57,7 @@ function fixedParts(spec: NetworkSpec, autoVxlanId: number | undefined): unknown
   return [
     ipv4?.subnet,
     ipv6?.subnet,
-    { ...link, mtu: mtuOf(spec), vxlan: link?.vxlan === 'auto' ? autoVxlanId : link?.vxlan },
+    { ...link, mtu: undefined, vxlan: link?.vxlan === 'auto' ? autoVxlanId : link?.vxlan },
   ];
 }
 
@@ -65,8 +65,9 @@ function fixedParts(spec: NetworkSpec, autoVxlanId: number | undefined): unknown
  * The parts of a network that can change, normalised for comparison. An empty list of addresses equals an absent one,
  * but an empty list of rules does not.
  */
-function changeableParts({ ipv4, ipv6, dns = [], link, ...rest }: NetworkSpec): unknown {
-  return [rest, dns, link?.bridge && link, [ipv4, ipv6].map((subnet) => ({ exclude: [], ...subnet }))];
+function changeableParts(spec: NetworkSpec): unknown {
+  const { ipv4, ipv6, dns = [], link, ...rest } = spec;
+  return [rest, dns, mtuOf(spec), link?.bridge && link, [ipv4, ipv6].map((subnet) => ({ exclude: [], ...subnet }))];
 }
 
 function vlanChanges({ vlan, trunk, untagged }: NetworkLink): NetworkChanges {
@@ -90,6 +91,7 @@ function networkSteps(state: ClusterState, { name, spec: given }: Declared<'netw
     rules: spec.rules ?? null,
     shape: spec.shape ?? null,
     ...(spec.link?.bridge === undefined || same(spec.link, network.spec.link) ? {} : vlanChanges(spec.link)),
+    ...(mtuOf(spec) !== mtuOf(network.spec) && { mtu: spec.link?.mtu ?? null }),
     // Accept rules that match no VM yet, because their VMs may come later in the plan.
     force: true,
     ...(spec.open === true ? { default: 'open' } : {}),

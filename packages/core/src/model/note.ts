@@ -118,6 +118,7 @@ export const NOTE_LEVELS = {
   DrainsSkip: 'hint',
 
   AddressesStay: 'hint',
+  MtuAtNextBuild: 'hint',
   VlanChanged: 'warning',
   BehindRouter: 'hint',
   TrunkUnfiltered: 'hint',

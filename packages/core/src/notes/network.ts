@@ -3,7 +3,7 @@ import { unmatchedSelector } from '../machine/network/rules.ts';
 import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { interfacesOf } from '../machine/vm/reallocation.ts';
-import type { Network } from '../model/network/network.ts';
+import { mtuOf, type Network } from '../model/network/network.ts';
 import { fits, ruleText, selectorWords } from '../model/network/network-rule.ts';
 import type { Note } from '../model/note.ts';
 import type { Vm } from '../model/vm/vm.ts';
@@ -59,6 +59,10 @@ export function networkNotes(state: ClusterState, before: Network | undefined, a
       code: 'AddressesStay',
       message: 'existing VMs keep the gateway and name servers that they were given',
     });
+  if (before !== undefined && mtuOf(before.spec) !== mtuOf(after.spec) && state.indexes.networkUses(after.name) > 0) {
+    const message = 'its VMs get the new MTU with their next build, as by `n3xctl vm update VM --rebuild`';
+    notes.push({ code: 'MtuAtNextBuild', message });
+  }
   const known = new Set(before?.spec.rules?.map(ruleText));
   const added = after.spec.rules?.filter((rule) => !known.has(ruleText(rule))) ?? [];
   if (added.some(({ outside }) => outside !== undefined)) {

@@ -56,6 +56,8 @@ export interface HostNetwork {
   readonly carrier: Carrier;
   /** Largest packet in bytes. */
   readonly mtu: number;
+  /** The MTU of its taps and its VXLAN, if that is larger: guests may still have an earlier one. */
+  readonly portMtu?: number;
   readonly subnets: readonly string[];
   /** The host's own addresses on it, as `ADDRESS/PREFIX`. */
   readonly own: readonly string[];
@@ -190,6 +192,12 @@ export interface HostNetworks {
   readonly local: string | undefined;
   /** Addresses of the other hosts, of the same IP version. */
   readonly peers: readonly string[];
+  /** Set if it reaches its peers from several addresses. Its VXLANs then take the source address of each route. */
+  readonly hasManySources?: true;
+  /** The largest packet in bytes that reaches all peers, if that is known. */
+  readonly pathMtu?: number;
+  /** The addresses of other hosts to which the traffic of guests and mirrors may leave only through this link of a VPN. */
+  readonly tunnelPeers?: readonly { readonly address: string; readonly link: string }[];
   readonly ports: readonly PublishedPort[];
   /** The names of all VMs of the cluster that have addresses, of their sets, and of hosts. */
   readonly names: readonly NetworkName[];

@@ -8,6 +8,7 @@ import type { FoundVmView, LeftVolumeView, OrphanView, SetAsideView } from '@n3x
 import type { ClusterRestoreRequest, ClusterRestoreView } from '@n3x/core/api/cluster-restore';
 import type { Examination } from '@n3x/core/api/doctor-routes';
 import type { GuestReport } from '@n3x/core/api/guest-routes';
+import type { HostRoutes } from '@n3x/core/api/host-network-routes';
 import type { GenerationsView } from '@n3x/core/api/host-system-routes';
 import type { HostProgress, ProgressSubject } from '@n3x/core/api/progress-routes';
 import type { LocalStatus } from '@n3x/core/api/schemas';
@@ -236,8 +237,8 @@ export interface NetworkProbes {
   problemOf(network: string): string;
   /** Size in bytes of the largest packet from this host that arrives at an address, up to `maxBytes`. 0 when none does. */
   largestPacket(address: string, maxBytes: number, signal: AbortSignal): Promise<number>;
-  /** The link that has this address of the host, and its largest packet in bytes. */
-  linkWith(address: string): Promise<{ readonly name: string; readonly mtu: number } | undefined>;
+  /** The subnets that this host routes, and its paths to `peers`. Without any, the link of its address `local`. */
+  routes(local: string | undefined, peers: readonly string[]): Promise<Omit<HostRoutes, 'host'>>;
   /** Why this host could not take a new virtual IP; undefined when it could. */
   addressProblem(address: string): Promise<string | undefined>;
   neighbours(network: HostNetwork, signal: AbortSignal): Promise<Neighbours>;

@@ -25,7 +25,7 @@ import { knownProject } from '../calls/unknown-object.ts';
 import { holdsParts, knownFileNotes, openNewTarget } from './backup-keys.ts';
 import { checkTimeZone } from './backup-settings.ts';
 import { DeviceCheck } from './device-check.ts';
-import { assertMtuFits } from './networks.ts';
+import { assertMtuFits, assertNetworkFits } from './network-fit.ts';
 import { checkVmRequest } from './vm-request.ts';
 import { replicaNotes } from './volumes.ts';
 
@@ -57,6 +57,15 @@ async function checkObject(
   const before = findDeclarable(state, declared);
   if (declared.kind === 'backupschedule') checkTimeZone(declared.timeZone);
   // The remaining checks are only for new objects.
+  if (
+    declared.kind === 'network' &&
+    before?.kind === 'network' &&
+    call.caller.allows({ action: 'network.set', name: declared.name })
+  ) {
+    const { vxlan, mtu } = declared.spec.link ?? {};
+    if (vxlan !== undefined && mtu !== undefined && mtu !== before.spec.link?.mtu)
+      await assertMtuFits(call, declared.name, mtu);
+  }
   if (before !== undefined) return [];
   if (declared.kind === 'image' && declared.source.type === 'catalogue') checkCatalogue(declared.source.entry);
   if (declared.kind === 'backuptarget' && call.caller.allows({ action: 'backuptarget.add', name: declared.name })) {
@@ -68,7 +77,7 @@ async function checkObject(
     return [...placeNotes, ...knownFileNotes(state, declared)];
   }
   if (declared.kind === 'network' && call.caller.allows({ action: 'network.create', name: declared.name })) {
-    await assertMtuFits(call, declared);
+    await assertNetworkFits(call, declared);
   }
   return [];
 }

@@ -1,28 +1,29 @@
-/** The handler that checks a network from one host. Only that host itself can answer the request. */
-import type { NetworkCheck } from '@n3x/core/api/host-network-routes';
+/** The handlers that check a network from one host, and show its routes. Only that host itself can answer. */
+import { hostRoutesSchema, type NetworkCheck } from '@n3x/core/api/host-network-routes';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { hostNetworks } from '@n3x/core/host/networks/host-networks';
 import { contains, FAMILIES, parseRange } from '@n3x/core/model/network/ip';
 import { isExcluded, type Network } from '@n3x/core/model/network/network';
-import { MTU_RANGE } from '@n3x/core/model/network/network-limits';
+import { MTU_RANGE, vxlanRoom } from '@n3x/core/model/network/network-limits';
 import { commandsText, moveCardCommand, recreateNetworkAdvice } from '@n3x/core/model/vm/ways-around';
 import type { HostNetwork, Neighbours } from '@n3x/core/ports/networks';
 import type { Call } from '../calls/call.ts';
 import { knownObject } from '../calls/unknown-object.ts';
-import { forwardTo, remoteHost } from './on-host.ts';
+import { ownRoutes } from './network-fit.ts';
+import { askNamedHost, forwardTo, remoteHost } from './on-host.ts';
 
 /**
  * Describes the problem of a path between two hosts on which the largest packet that arrives has `bytes`. Empty if that
- * equals the network's MTU.
+ * is the `expected` size.
  */
-function pathProblem(bytes: number, { name, mtu, carrier }: HostNetwork): string {
-  if (bytes === mtu) return '';
+function pathProblem(bytes: number, expected: number, { name, mtu, carrier }: HostNetwork): string {
+  if (bytes === expected) return '';
   if (bytes === 0 && carrier.kind === 'vlan') {
     return `no packet arrives: let the switch carry VLAN ${carrier.id} with tags to the trunks of both hosts`;
   }
   if (bytes === 0) return 'no packet arrives: allow UDP port 7421 on both hosts, and see the log of n3xd there';
-  const mtuAdvice = bytes < MTU_RANGE[0] ? '' : `, or ${recreateNetworkAdvice(name, `--mtu ${bytes}`)}`;
+  const mtuAdvice = bytes < MTU_RANGE[0] ? '' : `, or run \`n3xctl network set ${name} --mtu ${bytes}\``;
   return `only packets of up to ${bytes} bytes arrive, and VMs send up to ${mtu}: allow larger ones between these hosts${mtuAdvice}`;
 }
 
@@ -81,7 +82,12 @@ async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'ch
   const emptyResult = { host: name, items: [], problems: [], notes: [] };
   // `networks` are this host's VXLAN and VLAN networks. `lans` are those on an existing bridge, where the LAN's own
   // DHCP server gives out addresses.
-  const { networks, lans } = hostNetworks(state, state.hostByName(name)?.id);
+  const {
+    networks,
+    lans,
+    local = '',
+    pathMtu = Number.POSITIVE_INFINITY,
+  } = hostNetworks(state, state.hostByName(name)?.id);
   const { bridge } = network.spec.link;
   if (bridge !== undefined) {
     const lan = lans?.find((one) => one.name === wanted);
@@ -112,15 +118,18 @@ async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'ch
       problems: ['the network has no free address for it: exclude fewer, or use a larger subnet'],
     };
   }
+  const isVlan = hostNetwork.carrier.kind === 'vlan';
+  // No network has less than the smallest MTU, so hosts split its larger packets on a narrower path.
+  const isSplit = !isVlan && hostNetwork.mtu === MTU_RANGE[0];
+  const expected = isSplit ? Math.min(hostNetwork.mtu, vxlanRoom(pathMtu, local)) : hostNetwork.mtu;
   // Measures the largest packet that reaches the host named `to`.
   const checkPathTo = async (to: string, id: number): Promise<NetworkCheck['items'][number]> => {
     const hostAddresses = network.hosts?.find((host) => host.id === id);
     const [address] = FAMILIES.flatMap((family) => hostAddresses?.[family] ?? []);
     if (address === undefined) return { to, bytes: 0, problem: 'it has no address on the network yet' };
-    const bytes = await probes.largestPacket(address, hostNetwork.mtu, call.signal);
-    return { to, bytes, problem: pathProblem(bytes, hostNetwork) };
+    const bytes = await probes.largestPacket(address, expected, call.signal);
+    return { to, bytes, problem: pathProblem(bytes, expected, hostNetwork) };
   };
-  const isVlan = hostNetwork.carrier.kind === 'vlan';
   // A VLAN reaches only the hosts that have a trunk.
   const others = [...state.hosts()].filter(
     (host) => host.name !== name && (!isVlan || host.facts?.trunk !== undefined),
@@ -133,5 +142,11 @@ async function checkNetwork(call: Call<'checkNetwork'>): Promise<RouteResult<'ch
   return { host: name, items, ...neighbourFindings(network, neighbours) };
 }
 
+/** `GET /v1/hosts/:name/routes` */
+async function getHostRoutes(call: Call<'getHostRoutes'>): Promise<RouteResult<'getHostRoutes'>> {
+  const { name } = call.params;
+  return name === call.backend.local().name ? await ownRoutes(call) : await askNamedHost(call, name, hostRoutesSchema);
+}
+
 /** Handlers for the networks of hosts, by operation id. */
-export const HOST_NETWORK_HANDLERS = { checkNetwork };
+export const HOST_NETWORK_HANDLERS = { checkNetwork, getHostRoutes };

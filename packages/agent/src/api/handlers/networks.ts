@@ -5,8 +5,6 @@
 
 import { NETWORK_LIST_MAX } from '@n3x/core/api/network-schemas';
 import type { RouteResult } from '@n3x/core/api/routes';
-import { N3xError } from '@n3x/core/base/errors';
-import { underlayOf } from '@n3x/core/host/networks/paths';
 import type { Command } from '@n3x/core/machine/command';
 import { unmatchedSelector } from '@n3x/core/machine/network/rules';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -14,13 +12,13 @@ import { builtInParams, SHAPES } from '@n3x/core/model/host/link-profile';
 import { addressTexts } from '@n3x/core/model/network/allocated-texts';
 import { FAMILIES } from '@n3x/core/model/network/ip';
 import type { Network } from '@n3x/core/model/network/network';
-import { VXLAN_BYTES } from '@n3x/core/model/network/network-limits';
 import { noteFields } from '@n3x/core/model/note';
 import { notesOn } from '@n3x/core/notes/notes';
 import { networkView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
 import { changedVm } from '../calls/change.ts';
 import { knownObject } from '../calls/unknown-object.ts';
+import { assertMtuFits, assertNetworkFits } from './network-fit.ts';
 
 /** `GET /v1/networks` */
 function listNetworks(call: Call<'listNetworks'>): Promise<RouteResult<'listNetworks'>> {
@@ -72,34 +70,19 @@ async function getNetwork(call: Call<'getNetwork'>): Promise<RouteResult<'getNet
   };
 }
 
-/**
- * Throws `N3X_REFUSED` if the MTU of a new VXLAN network, with the VXLAN's overhead, exceeds that of this host's link.
- */
-export async function assertMtuFits(
-  call: Pick<Call, 'stateNow' | 'backend'>,
-  { name, spec }: Call<'createNetwork'>['body'],
-): Promise<void> {
-  if (spec.link?.vxlan === undefined || spec.link.mtu === undefined) return;
-  const host = call.stateNow().host(call.backend.local().hostId);
-  const address = host && underlayOf(host);
-  const link = address === undefined ? undefined : await call.backend.networks.linkWith(address);
-  if (link === undefined) return;
-  const overheadBytes = VXLAN_BYTES[address?.includes(':') ? 'ipv6' : 'ipv4'];
-  if (spec.link.mtu + overheadBytes <= link.mtu) return;
-  const message = `network ${name} cannot have packets of ${spec.link.mtu} bytes: ${link.name} of host ${host?.name} carries ${link.mtu}, and the VXLAN takes ${overheadBytes}. Use --mtu ${link.mtu - overheadBytes}, or raise the MTU of the hosts`;
-  throw new N3xError('N3X_REFUSED', message, { details: { kind: 'network', name } });
-}
-
 /** `POST /v1/networks` */
 async function createNetwork(call: Call<'createNetwork'>): Promise<RouteResult<'createNetwork'>> {
   const { name, spec } = call.body;
-  await assertMtuFits(call, call.body);
+  await assertNetworkFits(call, call.body);
   return await changeNetwork(call, name, { type: 'networkCreate', name, spec });
 }
 
 /** `POST /v1/networks/:name/settings` */
 async function setNetwork(call: Call<'setNetwork'>): Promise<RouteResult<'setNetwork'>> {
   const { name } = call.params;
+  const { mtu } = call.body;
+  if (mtu && call.stateNow().table('network').get(name)?.spec.link?.vxlan !== undefined)
+    await assertMtuFits(call, name, mtu);
   return await changeNetwork(call, name, { type: 'networkSet', name, changes: call.body });
 }
 

@@ -2,8 +2,6 @@
 
 import { N3xError } from '@n3x/core/base/errors';
 import type { Exec } from '../../base/exec.ts';
-import { parseLinks } from './links.ts';
-import { call } from './programs.ts';
 
 /** A packet of this size arrives if the host is reachable at all. */
 const SMALL_PACKET_BYTES = 200;
@@ -54,17 +52,4 @@ export async function largestPacket(
     else smallestLost = middle;
   }
   return largestArrived;
-}
-
-/** Returns the name and MTU of the link of this host that has `address`. Undefined if it cannot be found. */
-export async function findLinkWithAddress(
-  exec: Exec,
-  address: string,
-): Promise<{ name: string; mtu: number } | undefined> {
-  const { code, stdout } = await call(exec, ['ip', '-json', 'address', 'show']);
-  if (code !== 0) return undefined;
-  for (const [name, { addr_info = [], mtu }] of parseLinks(stdout, '').links) {
-    if (mtu !== undefined && addr_info.some(({ local }) => local === address)) return { name, mtu };
-  }
-  return undefined;
 }

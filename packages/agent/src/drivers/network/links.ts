@@ -9,7 +9,7 @@ import { overlaps, parseSubnet } from '@n3x/core/model/network/ip';
 import { TRUNK_VLANS_MAX, type Trunk } from '@n3x/core/model/network/trunk';
 import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';
 import { z } from 'zod';
-import { sharedAddresses } from './addresses.ts';
+import { familyOf, sharedAddresses } from './addresses.ts';
 
 /** UDP port of the VXLANs. It is not the usual one, so that a host may have others. */
 export const VXLAN_PORT = 7421;
@@ -24,6 +24,8 @@ export const WITHOUT_ADDRESS = existsSync('/proc/sys/net/ipv6') ? ' addrgenmode 
 export const PORT_MAC = 'fe:ff:ff:ff:ff:ff';
 /** The MAC of the forwarding entries to which a VXLAN floods broadcasts and unknown frames. */
 const FLOOD_MAC = '00:00:00:00:00:00';
+
+const UNSPECIFIED = { ipv4: '0.0.0.0', ipv6: '::' } as const;
 
 /** The parts of `ip -json -details address show` that matter. */
 export const linksSchema = z.array(
@@ -71,21 +73,24 @@ export const forwardingEntriesSchema = z.array(
 /** A network interface, as `ip -json address show` describes it. */
 export type Link = z.infer<typeof linksSchema>[number];
 
-/** The links of a host by name, and the peers to which each VXLAN floods frames. */
+/** The links of a host by name, the peers to which each VXLAN floods frames, and where it has learned MACs to be. */
 export interface FoundLinks {
   readonly links: ReadonlyMap<string, Link>;
   readonly peers: ReadonlyMap<string, ReadonlySet<string>>;
+  readonly learned: ReadonlyMap<string, readonly { readonly mac: string; readonly dst: string }[]>;
 }
 
 /** Parses the JSON output of `ip` and `bridge`. Throws if it has an unexpected form. */
 export function parseLinks(links: string, forwards: string): FoundLinks {
   const peers = new Map<string, Set<string>>();
+  const learned = new Map<string, { mac: string; dst: string }[]>();
   for (const { mac, ifname = '', dst } of forwardingEntriesSchema.parse(JSON.parse(forwards || '[]'))) {
-    if (mac !== FLOOD_MAC || dst === undefined) continue;
-    peers.set(ifname, (peers.get(ifname) ?? new Set()).add(dst));
+    if (dst === undefined) continue;
+    if (mac === FLOOD_MAC) peers.set(ifname, (peers.get(ifname) ?? new Set()).add(dst));
+    else learned.getOrInsert(ifname, []).push({ mac, dst });
   }
   const all = linksSchema.parse(JSON.parse(links || '[]'));
-  return { links: new Map(all.map((link) => [link.ifname ?? '', link])), peers };
+  return { links: new Map(all.map((link) => [link.ifname ?? '', link])), peers, learned };
 }
 
 /** The end of the names of a network's links and firewall chains: `42` for a VXLAN, `v20` for a VLAN. */
@@ -162,6 +167,10 @@ function addressCommands(bridge: string, link: Link | undefined, network: HostNe
   });
 }
 
+function portMtuOf({ mtu, portMtu = mtu }: HostNetwork): number {
+  return portMtu;
+}
+
 function bridgeCommands(found: FoundLinks, network: HostNetwork, maker: LinkOwner): string[] {
   const { bridge } = namesOf(network);
   const { mtu } = network;
@@ -169,8 +178,9 @@ function bridgeCommands(found: FoundLinks, network: HostNetwork, maker: LinkOwne
   const commands: string[] = [];
   if (link === undefined) {
     commands.push(
-      `link add name ${bridge} address ${maker.mac} mtu ${mtu} type bridge stp_state 0 forward_delay 0`,
-      `link set dev ${bridge} alias ${maker.mark}`,
+      `link add name ${bridge} address ${maker.mac} type bridge stp_state 0 forward_delay 0`,
+      // A bridge follows the MTU of its ports, unless its own was changed after its creation.
+      `link set dev ${bridge} alias ${maker.mark} mtu ${mtu}`,
     );
   } else if (link.mtu !== mtu) commands.push(`link set dev ${bridge} mtu ${mtu}`);
   if (link === undefined || !isUp(link)) commands.push(`link set dev ${bridge} up`);
@@ -178,17 +188,32 @@ function bridgeCommands(found: FoundLinks, network: HostNetwork, maker: LinkOwne
 }
 
 /**
- * Commands that create or repair a network's uplink, and attach it to the bridge. `over` is the host's address for a
- * VXLAN, and its trunk for a VLAN.
+ * The argument `local` of the host's VXLANs, or undefined if it can have none. The unspecified address lets each route
+ * choose. A VXLAN is bound to no link, because its peers may be behind several.
+ */
+export function vxlanSource({ local, hasManySources }: HostNetworks): string | undefined {
+  return local === undefined || hasManySources !== true ? local : UNSPECIFIED[familyOf(local)];
+}
+
+/** Whether a VXLAN has n3x's port and this source. `ip` shows no unspecified source, but the peers show its IP version. */
+function hasSource(found: FoundLinks, uplink: string, source: string): boolean {
+  const data = found.links.get(uplink)?.linkinfo?.info_data;
+  const [peer = source] = found.peers.get(uplink) ?? [];
+  return data?.port === VXLAN_PORT && (data.local ?? data.local6 ?? UNSPECIFIED[familyOf(peer)]) === source;
+}
+
+/**
+ * Commands that create or repair a network's uplink, and attach it to the bridge. `over` is the {@link vxlanSource} for
+ * a VXLAN, and the host's trunk for a VLAN.
  */
 function uplinkCommands(found: FoundLinks, network: HostNetwork, over: string, maker: LinkOwner): string[] {
   const { bridge, uplink } = namesOf(network);
-  const { mtu, carrier } = network;
+  const { carrier } = network;
+  // A VLAN cannot exceed its trunk, which may have become narrower.
+  const mtu = carrier.kind === 'vlan' ? network.mtu : portMtuOf(network);
   const link = found.links.get(uplink);
-  const data = link?.linkinfo?.info_data;
-  const isOnRightCarrier =
-    carrier.kind === 'vlan' ? link?.link === over : data?.port === VXLAN_PORT && (data.local ?? data.local6) === over;
-  const isRight = data?.id === carrier.id && isOnRightCarrier;
+  const isOnRightCarrier = carrier.kind === 'vlan' ? link?.link === over : hasSource(found, uplink, over);
+  const isRight = link?.linkinfo?.info_data?.id === carrier.id && isOnRightCarrier;
   const commands: string[] = [];
   if (link !== undefined && !isRight) commands.push(`link delete dev ${uplink}`);
   if (!isRight) {
@@ -231,8 +256,8 @@ export function foreignLink(found: FoundLinks, network: HostNetwork, { mark }: L
 }
 
 /**
- * Commands for `ip -batch` that give the host a network. Empty when it has all of it. `over` is the host's address for a
- * VXLAN, and its trunk for a VLAN.
+ * Commands for `ip -batch` that give the host a network. Empty when it has all of it. `over` is the
+ * {@link vxlanSource} for a VXLAN, and the host's trunk for a VLAN.
  */
 export function linkCommands(
   found: FoundLinks,
@@ -253,11 +278,12 @@ export function isTap(link: Link | undefined, { guestKinds = ['tun'] }: LinkOwne
 /** Commands for `ip -batch` that connect the taps of guests. A tap may disappear at any time, so each command may fail. */
 export function tapCommands(found: FoundLinks, network: HostNetwork, maker: LinkOwner): string[] {
   const { bridge } = namesOf(network);
+  const mtu = portMtuOf(network);
   return network.guests.flatMap(({ tap }) => {
     const link = found.links.get(tap);
     // The tap of a VM that does not run does not exist.
-    if (!isTap(link, maker) || (link.master === bridge && link.mtu === network.mtu && isUp(link))) return [];
-    return [`link set dev ${tap} mtu ${network.mtu} master ${bridge} up`];
+    if (!isTap(link, maker) || (link.master === bridge && link.mtu === mtu && isUp(link))) return [];
+    return [`link set dev ${tap} mtu ${mtu} master ${bridge} up`];
   });
 }
 
@@ -285,6 +311,17 @@ export function peerCommands(found: FoundLinks, network: HostNetwork, peers: rea
       .filter((peer) => !peers.includes(peer))
       .map((peer) => `fdb delete ${FLOOD_MAC} dev ${uplink} dst ${peer}`),
   ];
+}
+
+/**
+ * Commands for `bridge -batch` that make the VXLAN forget the MACs at addresses which are no peers any more. It would
+ * send their frames there for minutes. An entry may expire at any time, so each command may fail.
+ */
+export function forgetCommands(found: FoundLinks, network: HostNetwork, peers: readonly string[]): string[] {
+  const { uplink } = namesOf(network);
+  return (found.learned.get(uplink) ?? [])
+    .filter(({ dst }) => !peers.includes(dst))
+    .map(({ mac, dst }) => `fdb delete ${mac} dev ${uplink} dst ${dst} self`);
 }
 
 /** Commands for `ip -batch` that remove the links of networks which the host must not have any more. */

@@ -41,6 +41,7 @@ import {
   type FoundLinks,
   findOverlappingAddress,
   foreignLink,
+  forgetCommands,
   LINK_PREFIX,
   type LinkOwner,
   linkCommands,
@@ -51,10 +52,12 @@ import {
   strayCommands,
   tapCommands,
   trunkOf,
+  vxlanSource,
 } from './links.ts';
 import { NameServer } from './name-server.ts';
 import { ViewServers } from './name-views.ts';
 import { keepNetworkdAway } from './networkd.ts';
+import { PathTables } from './path-tables.ts';
 import { batch, run } from './programs.ts';
 import { tellResolved } from './resolved.ts';
 import { keepRoutes } from './routes.ts';
@@ -77,6 +80,8 @@ export interface NetworkDriverOptions {
   readonly peerId: string;
   readonly journal: Pick<JournalPort, 'log'>;
   readonly onObserved: (networks: readonly ObservedNetwork[], facts: NetworkFacts) => void;
+  /** Called when a sync finds that a link of the host has changed its MTU or its state. */
+  readonly onLinksChanged?: () => void;
   /** The link that carries VLANs. */
   readonly trunk?: string | undefined;
   /** The host's cluster and storage networks, from which guests are kept. */
@@ -102,6 +107,9 @@ export class NetworkDriver implements NetworkPort {
   readonly #exec: Exec;
   readonly #maker: LinkOwner;
   readonly #firewall: Firewall;
+  readonly #pathTables: PathTables;
+  /** The host's links with addresses at the last sync, each with its MTU and state. */
+  #linkStates = '';
   readonly #lans: LanConnector;
   readonly #nameServer: NameServer;
   readonly #viewServers: ViewServers;
@@ -142,6 +150,7 @@ export class NetworkDriver implements NetworkPort {
     this.#nameServer = new NameServer(join(options.directory, 'names'), this.#exec, options.hasUnits === true);
     this.#viewServers = new ViewServers(join(options.directory, 'views'), this.#exec, options.hasUnits === true);
     this.#firewall = new Firewall(this.#exec, options.directory);
+    this.#pathTables = new PathTables(this.#exec, options.directory);
     if (options.userFilter !== undefined) options.userFilter.onChange = () => void this.#watcher.observe();
     const digest = createHash('sha256').update(options.peerId).digest('hex');
     const mac = ['02', '6e', '33', digest.slice(0, 2), digest.slice(2, 4), digest.slice(4, 6)].join(':');
@@ -293,10 +302,11 @@ export class NetworkDriver implements NetworkPort {
     const wanted = this.#wanted;
     if (wanted === undefined || this.#watcher.isInspecting) return;
     if (this.#isIdle(wanted) && Number.isFinite(this.#syncedAtMs)) {
-      // An idle host only waits for new bridges, addresses and ports, and looks after the table for user networking.
+      // An idle host only waits for new bridges, addresses and ports, and looks after its remaining tables.
       const isChanged =
         (await otherLinkNames()) !== this.#bridges?.links || !isDeepStrictEqual(this.#findListeners(), this.#listeners);
-      if (isChanged || this.#options.userFilter?.isInUse === true) void this.#watcher.observe();
+      const hasTables = this.#options.userFilter?.isInUse === true || wanted.tunnelPeers !== undefined;
+      if (isChanged || hasTables) void this.#watcher.observe();
       return;
     }
     const isDue = performance.now() - this.#syncedAtMs >= (this.#options.syncMs ?? SYNC_MS);
@@ -330,6 +340,8 @@ export class NetworkDriver implements NetworkPort {
    * Rejects with a problem that affects all networks.
    */
   async #syncKernel(all: HostNetworks, problems: Map<string, string>): Promise<NetworkFacts> {
+    // First, so that nothing is sent to a peer before it is kept in its VPN.
+    await this.#pathTables.keep(all);
     const trunkName = this.#options.trunk;
     // Tables can exist without links. This file tells the next n3xd that they are its own.
     const tablesFile = join(this.#options.directory, 'has-tables');
@@ -337,6 +349,7 @@ export class NetworkDriver implements NetworkPort {
     const isIdle = needsNoNetworking(all) && !hasTables && !this.#syncedLinkNames.includes(LINK_PREFIX);
     if (isIdle && trunkName === undefined) return {};
     const before = await this.#readMarkedLinks();
+    this.#noticeLinks(before);
     const trunk = trunkName === undefined ? undefined : trunkOf(before, trunkName, this.#maker);
     const facts: NetworkFacts = trunk === undefined ? {} : { trunk };
     if (isIdle) return facts;
@@ -409,7 +422,7 @@ export class NetworkDriver implements NetworkPort {
       if (trunkFault !== undefined) problems.set(name, `${trunkFault.why}: ${trunkFault.wayOut}`);
       // The uplink runs over the host's address for a VXLAN, and over the trunk for a VLAN. Without a usable trunk
       // there is no uplink, but running guests still reach each other and their host.
-      const over = carrier.kind === 'vxlan' ? local : trunkFault === undefined ? trunk?.name : undefined;
+      const over = carrier.kind === 'vxlan' ? vxlanSource(wanted) : trunkFault === undefined ? trunk?.name : undefined;
       try {
         if (await this.#connect(before, network, over)) isChanged = true;
         connected.push(network);
@@ -424,6 +437,10 @@ export class NetworkDriver implements NetworkPort {
       this.#exec,
       ['bridge'],
       vxlans.flatMap((network) => peerCommands(after, network, peers)),
+    );
+    await this.#changeTaps(
+      vxlans.flatMap((network) => forgetCommands(after, network, peers)),
+      'bridge',
     );
     await keepRoutes(this.#exec, connected);
     await this.#serveNames(this.#nameServer, () => this.#nameServer.keep(wanted));
@@ -463,6 +480,18 @@ export class NetworkDriver implements NetworkPort {
     const commands = markCommands(found, this.#maker);
     await batch(this.#exec, ['ip'], commands);
     return commands.length === 0 ? found : this.#readLinks();
+  }
+
+  #noticeLinks({ links }: FoundLinks): void {
+    const states = [...links]
+      .filter(
+        ([name, { addr_info = [] }]) =>
+          !name.startsWith(LINK_PREFIX) && addr_info.some(({ scope }) => scope === 'global'),
+      )
+      .map(([name, { mtu, flags }]) => `${name} ${mtu} ${flags}`)
+      .join();
+    if (states !== this.#linkStates) this.#options.onLinksChanged?.();
+    this.#linkStates = states;
   }
 
   async #readLinks(): Promise<FoundLinks> {

@@ -56,7 +56,10 @@ export function addNetworks(program: Command, terminal: Terminal): void {
       ]),
     )
     .addOption(repeated('--allow <rule>', ALLOW_HELP))
-    .option('--mtu <bytes>', 'largest packet of the VMs (default: 1430 with --vxlan, 1500 with --vlan)')
+    .option(
+      '--mtu <bytes>',
+      'largest packet of the VMs (default: up to 1430 with --vxlan, as the hosts allow, and 1500 with --vlan)',
+    )
     .addOption(
       repeated(
         '--gateway <address>',
@@ -88,6 +91,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     .addOption(repeated('--allow <rule>', `replace ${ALLOW_HELP}`))
     .option('--vlan <number>', 'on a bridge: new VLAN, or none')
     .option('--trunk <vlans>', 'for a trunk: all its new VLANs, such as untagged,20,30-32')
+    .option('--mtu <bytes>', 'new largest packet of the VMs, or auto for the default')
     .option('--force', 'with --allow: accept rules that match no VM yet')
     .option(
       '--hold <duration>',
@@ -95,8 +99,7 @@ export function addNetworks(program: Command, terminal: Terminal): void {
     );
   // These settings cannot be changed. The flags are accepted so that the verb's error can tell the user what to do
   // instead.
-  for (const flag of ['mtu', 'ipv4', 'ipv6', 'vxlan', 'bridge'])
-    set.addOption(new Option(`--${flag} <value>`).hideHelp());
+  for (const flag of ['ipv4', 'ipv6', 'vxlan', 'bridge']) set.addOption(new Option(`--${flag} <value>`).hideHelp());
   addAclVerbs(
     verbsOf(noun.command('acl').description('say which VMs of a network may connect to each other'), terminal),
   );

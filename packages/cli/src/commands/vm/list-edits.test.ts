@@ -142,9 +142,8 @@ t.test('the advice for a network keeps the cards, addresses and ports of its VMs
   await must(`vm create web --no-ssh --no-start --forward 80 --net lan,address=10.7.0.5,mac=${mac} --net bridge:br0`);
   const before = guest();
   const same = { SPARE: 'spare', SUBNET: '10.99.0.0/24', ADDRESS: '10.7.0.5' };
-  await follow('network set lan --mtu 1300', { ...same, VM: 'web', '...': '--ipv4 10.7.0.0/24 --vxlan auto' });
+  await follow('network set lan --gateway external', { ...same, VM: 'web', '...': '--ipv4 10.7.0.0/24 --vxlan auto' });
   t.same(guest(), before);
-  t.has(state.vm('web')?.allocation.addresses, [{ network: 'lan', mtu: 1300 }]);
   await follow('network set lan --ipv4 10.8.0.0/24', {
     VM: 'web',
     NEW: 'wide',

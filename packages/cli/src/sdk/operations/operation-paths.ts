@@ -73,6 +73,7 @@ export const OPERATIONS = {
   listGenerations: { method: 'GET', path: '/v1/hosts/:name/generations' },
   compareSystems: { method: 'GET', path: '/v1/hosts/:name/differences' },
   getHostDrift: { method: 'GET', path: '/v1/hosts/:name/drift' },
+  getHostRoutes: { method: 'GET', path: '/v1/hosts/:name/routes' },
   checkNetwork: { method: 'GET', path: '/v1/hosts/:name/networks/:network/check' },
   getHostProgress: { method: 'GET', path: '/v1/hosts/:name/progress' },
   examineLocal: { method: 'GET', path: '/v1/local/doctor' },

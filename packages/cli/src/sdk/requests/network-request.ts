@@ -206,12 +206,6 @@ export async function networkChanges(name: string, flags: NetworkFlags): Promise
       `--gateway: only a new network can choose external; give an address, or ${recreateNetworkAdvice(name, '--gateway external')}`,
     );
   }
-  if (flags.mtu !== undefined) {
-    const mtu = parseWholeNumber('--mtu', flags.mtu, ...MTU_RANGE);
-    throw new UsageError(
-      `--mtu: guests get the MTU only when they join a network, so ${recreateNetworkAdvice(name, `--mtu ${mtu}`)}`,
-    );
-  }
   const immutable = (['ipv4', 'ipv6', 'vxlan', 'bridge'] as const).find((flag) => flags[flag] !== undefined);
   if (immutable !== undefined)
     throw new UsageError(`--${immutable}: this setting of ${name} cannot change: ${replaceNetworkAdvice(name)}`);
@@ -227,9 +221,12 @@ export async function networkChanges(name: string, flags: NetworkFlags): Promise
     ...(flags.hold === undefined ? {} : { holdSeconds: holdSeconds(flags.hold) }),
     ...(flags.vlan === undefined ? {} : { vlan: flags.vlan === 'none' ? null : parseVlan(flags.vlan) }),
     ...(flags.trunk === undefined ? {} : parseTrunk(flags.trunk)),
+    ...(flags.mtu !== undefined && {
+      mtu: flags.mtu === 'auto' ? null : parseWholeNumber('--mtu', flags.mtu, ...MTU_RANGE),
+    }),
   };
   if (Object.keys(changes).length === 0) {
-    throw new UsageError('nothing to set: give --gateway, --dns, --exclude, --allow, --hold, --vlan or --trunk');
+    throw new UsageError('nothing to set: give --gateway, --dns, --exclude, --allow, --hold, --mtu, --vlan or --trunk');
   }
   return await checkedChanges(changes);
 }

@@ -1,6 +1,6 @@
 /** The OpenTofu resource `n3x_network`. */
 
-import { mtuOf, type NetworkSpec, withNetworkDefaults } from '@n3x/core/model/network/network';
+import { mtuOf, type NetworkSpec, networkLinkSchema, withNetworkDefaults } from '@n3x/core/model/network/network';
 import { z } from 'zod';
 import { findExported } from './collection.ts';
 import { ACCEPT } from './consent.ts';
@@ -12,6 +12,7 @@ import type { Resource } from './resource.ts';
  * for the empty list.
  */
 const schema = DECLARED.network.omit({ kind: true }).extend({ ...ACCEPT, closed: z.literal(true).optional() });
+const FIXED_LINK = Object.keys(networkLinkSchema.shape).flatMap((key) => (key === 'mtu' ? [] : `spec.link.${key}`));
 type Settings = z.infer<typeof schema>;
 
 function specOf({ spec, closed }: Settings): NetworkSpec {
@@ -27,7 +28,7 @@ function settingsOf(name: string, spec: NetworkSpec): Settings {
 export const NETWORK: Resource<Settings> = {
   kind: 'network',
   schema,
-  fixed: ['name', 'spec.ipv4.subnet', 'spec.ipv6.subnet', 'spec.link.*'],
+  fixed: ['name', 'spec.ipv4.subnet', 'spec.ipv6.subnet', ...FIXED_LINK],
   ...collectionMethods<Settings>(({ id }, settings) => ({ kind: 'network', name: id, spec: specOf(settings) })),
   async find(task) {
     const found = await findExported(task, 'network');

@@ -5,7 +5,7 @@
  */
 import { hostsToCleanUp } from '../../machine/mirror/mirror.ts';
 import { findMirrored, type Mirrored } from '../../machine/mirror/mirrored.ts';
-import { announcedAddress, choosePairing, needsPairing } from '../../machine/mirror/pair.ts';
+import { choosePairing, needsPairing } from '../../machine/mirror/pair.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -14,6 +14,7 @@ import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import type { StoredVolume, VmVolume } from '../../model/volume/volume.ts';
 import type { MirrorAction, ObservedMirror } from '../../ports/mirrors.ts';
 import { isLostOrUnapplied } from '../lost-future.ts';
+import { pathsFrom } from '../networks/paths.ts';
 import { comparisonStep, type Part } from './comparison.ts';
 import { withContent } from './content-step.ts';
 import { answerStep, drbdStep, hasGoodImage } from './drbd-step.ts';
@@ -107,6 +108,17 @@ function stepsOfFormerPeer(input: MirrorInput, { mirror, link: { peer } }: Mirro
   return [denyPendingRequest(found), mayDeleteImage || found?.isOpen === true ? stepToRemoved(input, mirror) : {}];
 }
 
+/**
+ * The address of this host on its path to the mirror's other host. Null while that host is there, and the path is
+ * unknown.
+ */
+function addressTowardsPeer({ state, host }: MirrorInput, { members }: Mirror): string | null | undefined {
+  const peer = state.host(members.find(({ hostId }) => hostId !== host.id)?.hostId);
+  const source = peer && pathsFrom(state, host)(peer)?.source;
+  const isAwaited = peer?.reachable === true && members.every(({ address }) => address !== undefined);
+  return source ?? (isAwaited ? null : undefined);
+}
+
 /** Returns this host's steps for a mirror that a volume uses. */
 function stepsInUse(input: MirrorInput, known: Mirrored): MirrorStep[] {
   const { state, host, storageAddress } = input;
@@ -124,13 +136,14 @@ function stepsInUse(input: MirrorInput, known: Mirrored): MirrorStep[] {
   const member = members.find(({ hostId }) => hostId === host.id);
   if (member === undefined) return stepsOfFormerPeer(input, known);
   const answer = answerStep(known, found, host.id);
-  if (storageAddress === null && found?.drbd === undefined) {
-    return [{ problem: 'this host has no address on its storage network' }];
+  // Without a storage network, use the path to the peer. While there is no address, keep the recorded one. A host
+  // listens only at an address that it has reported itself, so no data is sent over the wrong network.
+  const address = storageAddress === undefined ? addressTowardsPeer(input, known.mirror) : storageAddress;
+  if (address === null && found?.drbd === undefined) {
+    const lack = storageAddress === null ? 'address on its storage network' : 'path to the peer yet';
+    return [{ problem: `this host has no ${lack}` }];
   }
-  // Without a storage network, use the host's announced address. While that network gives it none, keep the recorded
-  // one. A host listens only at an address that it has reported itself, so no data is sent over the wrong network.
-  const address = storageAddress === undefined ? announcedAddress(host) : (storageAddress ?? member.address);
-  if (address !== undefined && address !== member.address) {
+  if (typeof address === 'string' && address !== member.address) {
     return [answer, { command: { type: 'mirrorReport', hostId: host.id, name, address } }];
   }
   return [

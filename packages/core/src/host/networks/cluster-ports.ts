@@ -6,12 +6,13 @@ import { claimsOfSet, claimText, isN3xPort, type PortClaim, portClaims } from '.
 import { backends } from '../../machine/set/backends.ts';
 import { membersOf } from '../../machine/set/set.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
+import type { Host } from '../../model/host/host.ts';
 import { parseAddress } from '../../model/network/ip.ts';
 import { asRunning } from '../../model/vm/running-links.ts';
 import { forwardsItself, type Vm } from '../../model/vm/vm.ts';
 import type { ClusterPort } from '../../ports/networks.ts';
 import { publishedAddress } from './connected.ts';
-import { addressOf } from './paths.ts';
+import { addressOf, pathsFrom, underlayOf } from './paths.ts';
 
 /**
  * Returns the index of the VM's forward that claims this port. It can differ between the members of a set during an
@@ -21,8 +22,22 @@ function forwardIndexOf({ spec }: Vm, claim: PortClaim): number | undefined {
   return portClaims(spec).find((own) => claimText(own) === claimText(claim))?.at;
 }
 
+/** Returns a function that finds the IPv4 address at which a host reaches another, or itself. */
+function addressFinder(state: ClusterState, self: Host): (to: Host) => string | undefined {
+  const pathTo = pathsFrom(state, self);
+  const { local } = underlayOf(state, self);
+  const own = parseAddress(local ?? '')?.family === 'ipv4' ? local : addressOf(self, 'ipv4');
+  return (to) => (to.id === self.id ? own : pathTo(to, 'ipv4')?.address);
+}
+
 /** Returns the address and port at which this host reaches the VM for a claimed port. Empty if it cannot be reached. */
-function targetsOf(state: ClusterState, hostId: number, vm: Vm, claim: PortClaim): ClusterPort['targets'] {
+function targetsOf(
+  state: ClusterState,
+  hostId: number,
+  vm: Vm,
+  claim: PortClaim,
+  addressOfHost: (host: Host) => string | undefined,
+): ClusterPort['targets'] {
   const { source } = asRunning(vm).spec;
   const forwardIndex = forwardIndexOf(vm, claim);
   const host = state.host(vm.assignment?.hostId);
@@ -33,7 +48,7 @@ function targetsOf(state: ClusterState, hostId: number, vm: Vm, claim: PortClaim
   const [address, port] =
     host.id === hostId && !forwardsItself(source)
       ? [publishedAddress(state, vm), source.forwards[forwardIndex]?.guestPort]
-      : [addressOf(host, 'ipv4'), vm.allocation.hostPorts[forwardIndex]];
+      : [addressOfHost(host), vm.allocation.hostPorts[forwardIndex]];
   return address === undefined || port === undefined ? [] : [{ address, port }];
 }
 
@@ -43,7 +58,9 @@ function targetsOf(state: ClusterState, hostId: number, vm: Vm, claim: PortClaim
  */
 export function clusterPortsOf(state: ClusterState, hostId: number): ClusterPort[] {
   const address = state.cluster?.settings.address;
-  if (!address || parseAddress(address)?.family !== 'ipv4') return [];
+  const self = state.host(hostId);
+  if (!address || parseAddress(address)?.family !== 'ipv4' || self === undefined) return [];
+  const addressOfHost = addressFinder(state, self);
   const portsOf = (claims: readonly PortClaim[], vmsServing: (claim: PortClaim) => readonly Vm[]) =>
     [...new Map(claims.map((claim) => [claimText(claim), claim])).values()]
       .filter((claim) => !isN3xPort(state, claim))
@@ -51,7 +68,7 @@ export function clusterPortsOf(state: ClusterState, hostId: number): ClusterPort
         address,
         protocol: claim.protocol,
         port: claim.port,
-        targets: vmsServing(claim).flatMap((vm) => targetsOf(state, hostId, vm, claim)),
+        targets: vmsServing(claim).flatMap((vm) => targetsOf(state, hostId, vm, claim, addressOfHost)),
       }));
   const standaloneVms = [...state.vms()].filter(({ memberOf }) => memberOf === undefined);
   const setPorts = [...state.table('vmset').all()].flatMap((set) => {

@@ -1,4 +1,5 @@
 /** Computes the network configuration that a host must have, and decides whether a VM may start on its networks. */
+import { followedMtu, followsPaths } from '../../machine/network/mtu.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { moveOf } from '../../model/move/move.ts';
 import { FAMILIES, type Family } from '../../model/network/ip.ts';
@@ -28,7 +29,7 @@ import {
 import { guestLimits, type Member, type Members, membersByNetwork, userVmsOf } from './guest-limits.ts';
 import { lansOf } from './lans.ts';
 import { namesOf } from './names.ts';
-import { addressOf, underlayOf } from './paths.ts';
+import { tunnelPeersOf, underlayOf } from './paths.ts';
 
 /** Returns the destinations outside the network that the VM may reach, if a rule limits them. */
 function outsideLimitOf(vm: Vm, on: Network): Pick<GuestLink, 'outside'> {
@@ -119,6 +120,14 @@ function allowedBy(
   ];
 }
 
+/** Returns a network's MTU on its host. Its ports also carry the largest packets that a guest may have been allowed. */
+function mtuFields({ spec, formerMtu = 0 }: Network, followed: number): Pick<HostNetwork, 'mtu' | 'portMtu'> {
+  const largest = mtuOf(spec) ?? 0;
+  const mtu = followsPaths(spec) ? followed : largest;
+  const portMtu = Math.max(largest, formerMtu);
+  return portMtu > mtu ? { mtu, portMtu } : { mtu };
+}
+
 /** Returns the complete network configuration that this host must have. */
 export function hostNetworks(state: ClusterState, hostId: number | undefined): HostNetworks {
   if (hostId === undefined) return NO_NETWORKS;
@@ -126,10 +135,15 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
   const self = state.host(hostId);
   const clusterPorts = clusterPortsOf(state, hostId);
   const userVms = userVmsOf(state, hostId);
-  if (connectedNetworks.length + clusterPorts.length + userVms.length === 0 || self === undefined) return NO_NETWORKS;
+  if (self === undefined) return NO_NETWORKS;
+  const isSending = connectedNetworks.length + clusterPorts.length + state.table('mirror').size > 0;
+  const tunnelPeers = isSending ? tunnelPeersOf(state, self) : [];
+  const idle = tunnelPeers.length === 0 ? NO_NETWORKS : { ...NO_NETWORKS, tunnelPeers };
+  if (connectedNetworks.length + clusterPorts.length + userVms.length === 0) return idle;
   const members: Members = connectedNetworks.length === 0 ? new Map() : membersByNetwork(state);
   const limits = guestLimits(state, hostId, { connected: connectedNetworks, members, userVms });
-  if (connectedNetworks.length + clusterPorts.length === 0) return { ...NO_NETWORKS, limits };
+  if (connectedNetworks.length + clusterPorts.length === 0) return { ...idle, limits };
+  const followed = followedMtu(state);
   const { guests, gateways } = guestsOf(state, hostId);
   const networks = connectedNetworks.flatMap((network): HostNetwork | [] => {
     const { name, createdIndex, spec, hosts = [], nameServer } = network;
@@ -150,7 +164,7 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
       name,
       createdIndex,
       carrier,
-      mtu: mtuOf(spec) ?? 0,
+      ...mtuFields(network, followed),
       subnets: FAMILIES.flatMap((family) => spec[family]?.subnet ?? []),
       own: withPrefixLength((family) => ownAddresses?.[family]),
       guests: guests.get(name) ?? [],
@@ -173,19 +187,16 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
     };
     return { ...common, gateways: [], external };
   });
-  const family = FAMILIES.find((one) => addressOf(self, one) !== undefined);
-  const others = [...state.hosts()].filter(({ id }) => id !== hostId);
-  const peers = family === undefined ? [] : others.flatMap((host) => addressOf(host, family) ?? []).sort();
   const lans = lansOf(state, self, guests);
   const tapVms = networks.flatMap((network) => network.guests.flatMap(({ vm }) => state.vm(vm) ?? []));
   // Without a network of its own, a host has no name server.
   const askers = networks.length === 0 ? [] : [...new Set([...tapVms, ...userVms])];
   return {
+    ...idle,
     networks,
     ...(lans.length === 0 ? {} : { lans }),
     ...(clusterPorts.length === 0 ? {} : { clusterPorts }),
-    local: underlayOf(self),
-    peers,
+    ...underlayOf(state, self),
     ports: publishedPortsOf(state, hostId),
     ...namesOf(state, connectedNetworks, askers),
     limits,

@@ -35,9 +35,12 @@ export function lansOf(
     const { bridge, vlan, trunk, untagged } = spec.link ?? {};
     const guests = byNetwork.get(name) ?? [];
     if (bridge === undefined || (guests.length === 0 && bridgeProblem(self.facts?.bridges ?? [], bridge))) return [];
-    const hostAddresses = [...state.hosts()].flatMap((host) =>
-      FAMILIES.flatMap((family) => addressOf(host, family) ?? []),
-    );
+    const hostAddresses = [...state.hosts()].flatMap((host) => [
+      ...new Set([
+        ...FAMILIES.flatMap((family) => addressOf(host, family) ?? []),
+        ...(host.facts?.paths?.peers.map(({ source }) => source) ?? []),
+      ]),
+    ]);
     const virtualIp = state.cluster?.settings.address;
     return {
       name,

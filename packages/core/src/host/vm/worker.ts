@@ -19,6 +19,7 @@ import { CANCELLED, type DriverAction, type DriverOutcome, type ObservedVm } fro
 import type { DriverInput } from '../../ports/driver-input.ts';
 import { disownForeignVms } from '../marks.ts';
 import { MirrorWorker } from '../mirrors/worker.ts';
+import { keptPaths } from '../networks/paths.ts';
 import { NetworkWorker } from '../networks/worker.ts';
 import { unrecordedOn } from '../volumes/guest-volumes.ts';
 import { VolumeWorker } from '../volumes/worker.ts';
@@ -316,7 +317,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     const fence = isBroken
       ? { works: false, message: problem ?? '' }
       : (this.#hostInfo.facts.fence ?? host.facts?.fence);
-    const { setAside = host.facts?.setAside ?? [], ...detected } = this.#hostInfo.facts;
+    const { setAside = host.facts?.setAside ?? [], paths: foundPaths, ...detected } = this.#hostInfo.facts;
     const facts = {
       ...detected,
       ...(setAside.length > 0 && { setAside }),
@@ -324,6 +325,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       ...(fence === undefined ? {} : { fence }),
       ...(leftovers === undefined || leftovers === 'none' ? {} : { others: leftovers }),
       ...(unmanaged && { unmanaged }),
+      ...keptPaths(state, host, foundPaths),
       ...(lostInRecovery && { unrecorded: lostInRecovery }),
       ...networkFacts,
     };

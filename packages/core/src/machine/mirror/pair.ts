@@ -33,8 +33,8 @@ import { changeVolume } from './mirrored.ts';
 
 type Volume = VmVolume | StoredVolume;
 
-/** The address of a host for DRBD when it has no storage network: its first announced address, IPv4 before IPv6. */
-export function announcedAddress({ addresses }: Host): string | undefined {
+/** The address of a new member, until it reports the right one: its first announced address, IPv4 before IPv6. */
+function announcedAddress({ addresses }: Host): string | undefined {
   // The addresses have the form `/ip4/192.0.2.1/...`. Loopback addresses are of no use.
   const all = addresses.flatMap((one) => /^\/ip[46]\/([^/]+)\//.exec(one)?.[1] ?? []);
   const usable = all.filter((one) => mirrorAddressSchema.safeParse(one).success && !/^(?:127\.|::1$)/.test(one));

@@ -11,7 +11,7 @@ import { allocatedTexts, ownedAddresses } from '../../model/network/allocated-te
 import { vlansOf } from '../../model/network/bridge.ts';
 import type { InterfacePairs } from '../../model/network/interface-pairs.ts';
 import { contains, FAMILIES, type Family, formatAddress, only, parseAddress } from '../../model/network/ip.ts';
-import { type HostAddress, heldCount, mtuOf, type Network, type ReleasedAddress } from '../../model/network/network.ts';
+import { type HostAddress, heldCount, type Network, type ReleasedAddress } from '../../model/network/network.ts';
 import {
   type AllocatedAddress,
   type AllocatedIp,
@@ -20,10 +20,12 @@ import {
   wantedAddresses,
 } from '../../model/network/vm-address.ts';
 import type { Vm, VmSpec } from '../../model/vm/vm.ts';
+import { inForce } from '../in-force.ts';
 import { rangeAt, type SubnetPlan } from '../state/address-book.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
+import { guestMtu } from './mtu.ts';
 
 /** The addresses chosen for a VM, with the changes to networks that giving them out requires. */
 export interface AddressDraft {
@@ -239,7 +241,7 @@ function allocateInterface(
     if (typeof address !== 'string') return address;
     ips[family] = allocatedIp(network, address, plan);
   }
-  const mtu = mtuOf(initialNetwork.spec);
+  const mtu = guestMtu(state, initialNetwork.spec);
   // Only a network on a VXLAN or VLAN of n3x has an MTU. There, the guest's default name server is its host, which
   // answers for all names of the cluster. The host has the address `nameServer`, or else the gateway's.
   const hostNameServers = FAMILIES.flatMap(
@@ -279,14 +281,17 @@ export type RedraftResult =
 /**
  * Chooses addresses for an existing VM. An interface that stays keeps its addresses, unless it requests others. A new
  * interface gets a former address of the VM back. A rollback prefers the addresses in `restored`, if the VM still owns
- * them. `pairs` gives the old position of each interface.
+ * them. `pairs` gives the old position of each interface. Only a new build changes the MTU of an interface that stays.
  */
 export function redraftAddresses(
   state: ClusterState,
   vm: Vm,
   spec: VmSpec,
   pairs: InterfacePairs,
-  restored: readonly AllocatedAddress[] = [],
+  {
+    restored = [],
+    isNewBuild,
+  }: { readonly restored?: readonly AllocatedAddress[] | undefined; readonly isNewBuild: boolean },
 ): RedraftResult {
   const draft = new Draft(state, vm.name);
   const interfaces = wantedAddresses(spec);
@@ -314,7 +319,8 @@ export function redraftAddresses(
     if ('ok' in given) return { ok: false, refusal: given };
     // An interface with unchanged addresses also keeps the gateway and the name servers that its guest knows.
     const stays = before !== undefined && allocatedTexts([before]).join() === allocatedTexts([given]).join();
-    addresses.push(stays ? { ...before, position } : given);
+    const newMtu = isNewBuild && given.mtu !== undefined && inForce(state, 9) && { mtu: given.mtu };
+    addresses.push(stays ? { ...before, position, ...newMtu } : given);
   }
   const used = new Set(allocatedTexts(addresses));
   const former = owned.filter(({ address }) => !used.has(address));

@@ -35,6 +35,7 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { changedVlans, linkClashRefusal, missingBridgeRefusal } from './bridged.ts';
 import type { NetworkCommand } from './commands.ts';
+import { mtuRefusal } from './mtu.ts';
 import { profileRefusal } from './profiles.ts';
 import { changedRules, ruleRefusal } from './rules.ts';
 
@@ -138,6 +139,7 @@ function nameServerOf(spec: NetworkSpec): Pick<Network, 'nameServer'> {
 /** Whether this part of a spec is fixed, so that `networkSet` cannot change it. */
 function isImmutable({ link }: NetworkSpec, path: string): boolean {
   if (link?.bridge !== undefined && path === 'link.vlan') return false;
+  if (path === 'link.mtu') return false;
   if (link?.trunk !== undefined && /^link\.(?:trunk|untagged)/.test(path)) return false;
   return /^(?:link\b|ipv[46](?:\.subnet)?$)/.test(path);
 }
@@ -257,6 +259,10 @@ function changedSpec(spec: NetworkSpec, changes: NetworkChanges, known: readonly
     holdSeconds: changes.holdSeconds ?? spec.holdSeconds,
   };
   if (spec.link?.bridge !== undefined) next.link = changedVlans(spec.link, changes);
+  else if (spec.link !== undefined && changes.mtu !== undefined) {
+    const { mtu: _mtu, ...link } = spec.link;
+    next.link = changes.mtu === null ? link : { ...link, mtu: changes.mtu };
+  }
   if (nextDns !== undefined && nextDns.length > 0) next.dns = nextDns;
   if (nextShape !== undefined && nextShape !== null) next.shape = nextShape;
   for (const family of FAMILIES) {
@@ -322,6 +328,7 @@ export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkComma
   const refusal =
     addressChangeRefusal(tx.state, network, changes) ??
     vlanRefusal(network, changes) ??
+    mtuRefusal(tx.state, network, changes.mtu) ??
     ruleRefusal(tx.state, network, changes) ??
     profileRefusal(tx.state, changes.shape);
   if (refusal !== undefined) return refusal;
@@ -340,6 +347,9 @@ export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkComma
     ...network,
     spec,
     generation: network.generation + 1,
+    ...(mtuOf(spec) !== mtuOf(network.spec) && {
+      formerMtu: Math.max(network.formerMtu ?? 0, mtuOf(network.spec) ?? 0),
+    }),
     // The search for free addresses continues after `last`. Addresses that were excluded before may be allowed now, so
     // it starts again.
     ...(changesMoreThanHold ? { last: {} } : {}),

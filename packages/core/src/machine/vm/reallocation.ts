@@ -58,7 +58,8 @@ export function withNewAllocation(
   if (!allocated.ok) return refusal(allocated.message);
   // A rollback that keeps the present networks has no use for the MACs and addresses of the earlier ones.
   const restored = restores && same(interfacesOf(restores.spec), interfacesOf(spec)) ? restores.allocation : undefined;
-  const redrafted = redraftAddresses(state, before, spec, pairs, restored?.addresses);
+  const isNewBuild = restores === undefined && changed.revision !== before.revision;
+  const redrafted = redraftAddresses(state, before, spec, pairs, { restored: restored?.addresses, isNewBuild });
   if (!redrafted.ok) return { refusal: redrafted.refusal };
   const { draft, former } = redrafted;
   if (former.length > FORMER_ADDRESSES_MAX)

@@ -23,6 +23,7 @@ import { drainSchema } from './drain.ts';
 import { endpointSchema } from './endpoint.ts';
 import { hostHardwareSchema } from './hardware.ts';
 import { hostTroubleSchema } from './host-trouble.ts';
+import { hostPathsSchema } from './paths.ts';
 import { powerMethodSchema } from './power-method.ts';
 import { qemuFactsSchema } from './qemu.ts';
 import { restartingSchema } from './restarting.ts';
@@ -124,6 +125,8 @@ export const hostFactsSchema = z.strictObject({
       })
       .optional(),
   ),
+  /** Its paths to other hosts, and its addresses on VPNs. Absent if it has neither. */
+  paths: since(9, 'omit', hostPathsSchema.optional()),
   /** Its hardware as of the start of its n3xd. Absent from older builds. */
   hardware: hostHardwareSchema.optional(),
   /** Its remote API. Absent if it does not listen. */

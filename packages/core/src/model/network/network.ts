@@ -10,6 +10,7 @@
 import { z } from 'zod';
 import { collectionMarkSchema } from '../collection/collection.ts';
 import { annotationsSchema, nameSchema } from '../names.ts';
+import { since } from '../since.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
 import { bridgeNameSchema } from './bridge.ts';
 import { contains, FAMILIES, type Family, formatAddress, only, parseAddress, parseRange, parseSubnet } from './ip.ts';
@@ -79,6 +80,7 @@ function checkSubnet(family: Family, spec: NetworkSubnet, context: z.RefinementC
 }
 
 const vlanSchema = z.int().min(1).max(VLAN_MAX);
+const mtuSchema = z.int().min(MTU_RANGE[0]).max(MTU_RANGE[1]);
 const taggedVlansSchema = z.array(vlanSchema).min(1).max(TAGGED_VLANS_MAX);
 
 /** How hosts connect the guests of a network to each other. */
@@ -100,8 +102,8 @@ export const networkLinkSchema = z
     untagged: z.literal(true).optional(),
     /** `external`: a router on the VLAN has the gateway's address. Absent: every host is the gateway of its guests. */
     gateway: z.literal('external').optional(),
-    /** Largest packet of the guests, in bytes. */
-    mtu: z.int().min(MTU_RANGE[0]).max(MTU_RANGE[1]).optional(),
+    /** Largest packet of the guests, in bytes. Absent: on a VXLAN it follows the paths between the hosts. */
+    mtu: mtuSchema.optional(),
   })
   .refine(
     ({ vxlan, vlan, bridge }) => (vxlan === undefined) !== ((vlan ?? bridge) === undefined),
@@ -206,6 +208,8 @@ export const networkChangesSchema = z
     /** Only for a trunk: its tagged VLANs, and whether it also has the untagged network. */
     trunk: taggedVlansSchema.optional(),
     untagged: z.boolean().optional(),
+    /** Only for a VXLAN or VLAN. Null restores the default. */
+    mtu: since(9, 'refuse', mtuSchema.nullable().optional()),
     /** Null ends the shaping. */
     shape: nameSchema.nullable().optional(),
   })
@@ -244,6 +248,8 @@ export const networkSchema = z.strictObject({
   hosts: z.array(hostAddressSchema).optional(),
   /** With an external gateway: the addresses at which each host is the name server of its guests. No VM gets one. */
   nameServer: hostAddressSchema.omit({ id: true }).optional(),
+  /** The largest MTU that it had before a change. Guests may still use that. */
+  formerMtu: z.int().optional(),
   /** Absent when there are none. */
   annotations: annotationsSchema.optional(),
   /** Absent unless `n3xctl apply` manages it. */
@@ -310,7 +316,7 @@ export function isExcluded(spec: NetworkSpec, text: string): boolean {
   return ranges.some((range) => contains(range, address));
 }
 
-/** Largest packet, in bytes, of guests on a network; undefined without a link, and on a bridge. */
+/** Largest packet, in bytes, of guests on a network whose paths are wide enough; undefined without a link, and on a bridge. */
 export function mtuOf({ link }: NetworkSpec): number | undefined {
   if (link === undefined || link.bridge !== undefined) return undefined;
   return link.mtu ?? (link.vlan === undefined ? DEFAULT_MTU : DEFAULT_VLAN_MTU);
