@@ -676,6 +676,10 @@
       type = "strings";
       description = "all hosts have the same data in this path, so images and shares there do not prevent a move";
     };
+    carrySecrets = {
+      type = "bool";
+      description = "take its credentialFiles and its shares of sops-nix or agenix to its other hosts";
+    };
     backupExclude = {
       type = "strings";
       description = "an image, share, shared folder or device outside its volumes that backups may lack";
@@ -1248,6 +1252,10 @@
     sharedStorage = {
       type = "strings";
       description = "all hosts have the same data in this path, so images and shares there do not prevent a move";
+    };
+    carrySecrets = {
+      type = "bool";
+      description = "take its credentialFiles and its shares of sops-nix or agenix to its other hosts";
     };
     backupExclude = {
       type = "strings";

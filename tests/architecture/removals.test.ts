@@ -35,6 +35,8 @@ const IN_DAEMON: Removals = {
     'drivers/system/record.ts': 3,
     'installer/machine.ts': 1,
     'observe/history/usage-history.ts': 1,
+    'secrets/file-tree.ts': 1,
+    'secrets/guest-copies.ts': 1,
     'secrets/memory-folder.ts': 1,
   },
   "n3xd's GC roots": {

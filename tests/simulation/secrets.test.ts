@@ -7,7 +7,7 @@ import t from 'tap';
 import { holds } from './holds.ts';
 
 t.test('hosts have only the secrets that they need, and lose none when keys change', async (t) => {
-  holds(t, 'secrets', ['default', 'flaky', 'lossy'], { wrapsForAgents: 3, keysDropped: 10, filesWritten: 10 });
+  holds(t, 'secrets', ['default', 'flaky', 'lossy'], { wrapsForAgents: 3, keysDropped: 10, filesWritten: 10, copiesWritten: 3 });
 });
 
 t.test('secrets outlive hosts that leave or lose their data', async (t) => {

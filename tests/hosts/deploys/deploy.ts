@@ -16,6 +16,8 @@ interface Block {
   readonly restartIfChanged?: boolean;
   /** Whether its runner ends at once. */
   readonly fails?: boolean;
+  /** Options of `microvm` that replace the usual ones. */
+  readonly microvm?: object;
 }
 
 /** A host's configuration. */

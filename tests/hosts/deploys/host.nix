@@ -30,7 +30,8 @@ let
                 mountPoint = "/persist";
               }
             ];
-          };
+          }
+          // block.microvm or { };
         }
       ];
     }).config;

@@ -206,6 +206,7 @@ export const OTHER_FIELDS: Readonly<Record<string, readonly string[]>> = {
     'disposable',
   ],
   'tests/hosts/deploys takes a guest that its host has built through its verbs': ['source.prebuilt'],
+  'tests/hosts/carried-secrets takes its files through a move, a deploy and a failover': ['carrySecrets'],
   'tests/e2e/switching.test.ts takes a switched guest through a live migration and a failover': ['switch'],
   'it is a firewall rule, which the host of the VM derives from the spec': ['hostAccess'],
   'the lab has no other hypervisor, no device and no KVM': [

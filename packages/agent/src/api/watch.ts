@@ -8,7 +8,7 @@ import { projectOfObject } from '@n3x/core/access/needs';
 import type { WatchLine } from '@n3x/core/api/schemas';
 import { type ErrorBody, N3xError } from '@n3x/core/base/errors';
 import type { ObjectChange } from '@n3x/core/model/object';
-import { isTargetSecret } from '@n3x/core/model/secret/secret';
+import { isOfProject } from '@n3x/core/model/secret/secret';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import type { Caller } from '../access/caller.ts';
 import { objectView } from '../views/object-view.ts';
@@ -224,7 +224,7 @@ class Watch {
   /** Whether a change matches the query, and the caller may see it. */
   #shouldSend(change: ObjectChange): boolean {
     if (this.#kinds !== null && !this.#kinds.has(change.kind)) return false;
-    if (change.kind === 'secret' && isTargetSecret(change.name)) return false;
+    if (change.kind === 'secret' && !isOfProject(change.name)) return false;
     if (!this.#caller.isSocket && !this.#maySee(change)) return false;
     if (this.#project !== undefined && this.#projectOf(change) !== this.#project) return false;
     if (this.#name === undefined) return true;

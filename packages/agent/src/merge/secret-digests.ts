@@ -3,7 +3,7 @@ import { createHmac } from 'node:crypto';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Belongings, MergeCommand } from '@n3x/core/machine/merge/commands';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isTargetSecret, type Secret } from '@n3x/core/model/secret/secret';
+import { isOfProject, type Secret } from '@n3x/core/model/secret/secret';
 import type { MergeRequest } from '../transport/merge-messages.ts';
 
 /** Returns the value of a secret. Rejects with `N3X_REFUSED` if this host cannot read it. */
@@ -20,7 +20,7 @@ async function digestOf(secret: Secret, tokenSecret: string, open: OpenSecret): 
 export async function digestsOf({ objects }: Belongings, tokenSecret: string, open: OpenSecret) {
   const digests: MergeRequest['digests'] = [];
   for (const secret of objects) {
-    if (secret.kind !== 'secret' || isTargetSecret(secret.name)) continue;
+    if (secret.kind !== 'secret' || !isOfProject(secret.name)) continue;
     try {
       const { name, valueIndex } = secret;
       digests.push({ name, valueIndex, digest: await digestOf(secret, tokenSecret, open) });

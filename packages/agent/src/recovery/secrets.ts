@@ -8,12 +8,14 @@ import { N3xError } from '@n3x/core/base/errors';
 import { canOpen } from '@n3x/core/machine/secret/readers';
 import type { RescuedSecrets } from '@n3x/core/machine/secret/wraps';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { isCarriedName } from '@n3x/core/model/secret/carried';
 import { isTargetSecret, NO_HOST_ID, readerOf, type Secret } from '@n3x/core/model/secret/secret';
 import { readSmallText } from '../base/small-file.ts';
 import { type AgeKey, newKey, type OpeningKey, parseKeys, unwrap, wrap } from '../secrets/cipher.ts';
 import { readSealKeys, writeSealKeys } from '../secrets/seal-keys.ts';
 
 function shownName({ name, keyOf }: Secret): string {
+  if (isCarriedName(name)) return `the carried secrets of the VM with the uid ${name.slice(name.indexOf('.') + 1)}`;
   return isTargetSecret(name) ? `the keys of backup target ${keyOf}` : name;
 }
 

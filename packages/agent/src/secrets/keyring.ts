@@ -7,13 +7,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { N3xError } from '@n3x/core/base/errors';
 import { firstReaders, isAnnounced } from '@n3x/core/host/secrets/reconcile';
 import { lockedText } from '@n3x/core/host/vm/secret-blocker';
+import { carriedSecret } from '@n3x/core/machine/secret/carried';
 import { SECRETS_PER_COMMAND } from '@n3x/core/machine/secret/commands';
 import { isLocked, type Reader } from '@n3x/core/machine/secret/readers';
 import { secretsOf } from '@n3x/core/machine/secret/uses';
+import type { SecretSource } from '@n3x/core/model/secret/carried';
 import { SEAL_KEYS_MAX, type Secret, type Wrap } from '@n3x/core/model/secret/secret';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import type { WrapOrder, Wrapped } from '@n3x/core/ports/secrets';
+import type { CarriedFile } from './carried-files.ts';
 import { type AgeKey, unwrap, wrapAll } from './cipher.ts';
+import { isEmpty } from './file-tree.ts';
+import { type GuestCopy, hasSource } from './guest-copies.ts';
 import { SecretDriver } from './secret-driver.ts';
 import type { Limits, SecretsHost } from './secrets-host.ts';
 
@@ -106,6 +111,33 @@ export class Keyring {
       return secret;
     });
     return await this.driver.writeDisk(vm.name, secrets);
+  }
+
+  /**
+   * Writes the copies that a guest gets in place of these sources, and returns them. The host that has read the carried
+   * files uses its own, as long as it has them.
+   */
+  async writeCopies(
+    { name, uid }: Pick<DriverVm, 'name' | 'uid'>,
+    sources: readonly SecretSource[],
+  ): Promise<GuestCopy[]> {
+    const { shell, hostId } = this.#host;
+    const secret = carriedSecret(shell.state, { uid });
+    const { carried } = shell.state.vm(name) ?? {};
+    const wanted = new Set<string>();
+    for (const source of sources.filter(({ path }) => carried?.paths.includes(path)))
+      if (carried?.hostId !== hostId || !(await hasSource(source))) wanted.add(source.path);
+    const all = secret === undefined || wanted.size === 0 ? undefined : await this.driver.openCarried(secret);
+    // An empty share of its own host stays that one, so that the guest's first writes last.
+    const isUsed = ({ path, tree }: CarriedFile) => wanted.has(path) && (carried?.hostId !== hostId || !isEmpty(tree));
+    const copies = await this.driver.copies.write(name, sources, all && { ...all, files: all.files.filter(isUsed) });
+    if (all !== undefined) await this.driver.observe();
+    return copies;
+  }
+
+  /** Removes the copies of a guest. */
+  removeCopies(vm: string): Promise<void> {
+    return this.driver.copies.remove(vm);
   }
 
   /** Removes the disk of a VM. */

@@ -1,14 +1,22 @@
 /** The entry to a member's secrets. It loads the rest of this folder only when the cluster uses secrets. */
+import { describeError } from '@n3x/core/base/errors';
 import type { SecretAction, SecretPort } from '@n3x/core/ports/secrets';
+import { namesIn } from '../base/files.ts';
 import type { Keyring } from './keyring.ts';
+import { guestCopiesFolder } from './memory-folder.ts';
 import type { Limits, SecretsHost } from './secrets-host.ts';
 
 export class MemberSecrets implements SecretPort {
   readonly #host: SecretsHost;
   #keyring: Promise<Keyring> | undefined;
+  readonly #resumed: Promise<unknown>;
 
   constructor(host: SecretsHost) {
     this.#host = host;
+    // The copies of running guests must follow this host's shares, also in a cluster without secrets.
+    this.#resumed = namesIn(guestCopiesFolder(host.runDir))
+      .then((vms) => (vms.length > 0 ? this.keyring() : undefined))
+      .catch((error: unknown) => host.journal.log('warn', 'secrets.delayed', { message: describeError(error) }));
   }
 
   perform(token: number, action: SecretAction): void {
@@ -32,11 +40,13 @@ export class MemberSecrets implements SecretPort {
 
   /** Stops. Keys and values stay on the host. */
   async stop(): Promise<void> {
+    await this.#resumed;
     await (await this.#keyring)?.driver.stop();
   }
 
   /** Stops, and removes keys and values, for a host that leaves its cluster. */
   async leave(): Promise<void> {
+    await this.#resumed;
     await (await this.#keyring)?.driver.forget();
   }
 }

@@ -92,6 +92,11 @@ export function valueFolders(runDir: string): ValueFolders {
   };
 }
 
+/** The folder with the copies that guests get in place of a host's files; see `guest-copies.ts`. */
+export function guestCopiesFolder(runDir: string): string {
+  return join(runDir, 'guest-secrets');
+}
+
 /** Removes all plain values of a host. Deleting `runDir` is not enough, because they may be in shared memory. */
 export async function removeValues(runDir: string): Promise<void> {
   for (const folder of Object.values(valueFolders(runDir))) await folder.keepOnly(() => false);

@@ -12,19 +12,24 @@ import { localName } from '@n3x/core/model/vm/vm-name';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type {
   FoundSecrets,
+  ReadOrder,
   SecretAction,
   SecretInput,
   SecretOutcome,
   SecretPort,
+  SourcesRead,
   Wrapped,
 } from '@n3x/core/ports/secrets';
 import { KeyedQueue } from '../base/keyed-queue.ts';
 import { findOwner } from '../base/owner.ts';
 import { Watcher } from '../base/watcher.ts';
+import { readSources, unpack } from './carried-files.ts';
 import { type AgeKey, newKey, unseal, unwrap, wrapAll } from './cipher.ts';
 import { secretsDisk } from './disk.ts';
+import { type CarriedValue, GuestCopies } from './guest-copies.ts';
 import { removeValues, type ValueFolders, valueFolders } from './memory-folder.ts';
 import { readSealKeys, writeSealKeys } from './seal-keys.ts';
+import { SourceWatch } from './source-watch.ts';
 
 /** Time in ms between two polls for files that somebody else has removed. */
 const POLL_MS = 5_000;
@@ -51,7 +56,10 @@ async function tryEach<T>(items: readonly T[], work: (item: T) => Promise<void>)
 
 /** The driver of one member. */
 export class SecretDriver implements SecretPort {
+  readonly copies: GuestCopies;
   readonly #options: SecretDriverOptions;
+  /** The watches of the sources that this host has read, by the uid of their VM. */
+  readonly #sourceWatches = new Map<string, SourceWatch>();
   readonly #folders: ValueFolders;
   readonly #queue = new KeyedQueue();
   readonly #watcher: Watcher<FoundSecrets>;
@@ -69,6 +77,7 @@ export class SecretDriver implements SecretPort {
   constructor(options: SecretDriverOptions) {
     this.#options = options;
     this.#folders = valueFolders(options.runDir);
+    this.copies = new GuestCopies(options.runDir, options.journal);
     this.#watcher = new Watcher({
       pollMs: POLL_MS,
       inspect: () =>
@@ -126,7 +135,37 @@ export class SecretDriver implements SecretPort {
       case 'removeDisks':
         await this.removeDisks(action.names);
         return {};
+      case 'readSources':
+        return { read: await this.#queue.run('sources', () => this.#readSources(action.order)) };
+      case 'renewCopy':
+        await this.copies.renew(action.name, await this.openCarried(action.secret));
+        return {};
+      case 'removeCopies':
+        return { failure: await tryEach(action.names, (name) => this.copies.remove(name)) };
     }
+  }
+
+  async #readSources(order: ReadOrder): Promise<SourcesRead> {
+    const { uid, previous, ownUids } = order;
+    for (const [other, watch] of this.#sourceWatches) {
+      if (ownUids.includes(other)) continue;
+      watch.clear();
+      this.#sourceWatches.delete(other);
+    }
+    const watch =
+      this.#sourceWatches.get(uid) ?? new SourceWatch(() => this.#options.tell({ type: 'secretSourcesChanged', uid }));
+    this.#sourceWatches.set(uid, watch);
+    return await readSources(order, previous && (await this.open(previous)), watch);
+  }
+
+  /** The files in the secret of a VM. Rejects like {@link open}. */
+  async openCarried(secret: Secret): Promise<CarriedValue> {
+    return { valueIndex: secret.valueIndex, files: unpack(await this.open(secret)) };
+  }
+
+  /** Tells the loop what the host has now. */
+  observe(): Promise<void> {
+    return this.#watcher.observe();
   }
 
   async #inspect(): Promise<FoundSecrets> {
@@ -137,7 +176,8 @@ export class SecretDriver implements SecretPort {
       return names;
     });
     const disks = await this.#queue.run('disks', () => this.#folders.disks.names());
-    return this.#observation(files, disks);
+    const copies = await this.copies.carried();
+    return { ...this.#observation(files, disks), ...(copies.length > 0 && { copies }) };
   }
 
   #observation(names: readonly string[], disks: readonly string[]): FoundSecrets {
@@ -247,11 +287,14 @@ export class SecretDriver implements SecretPort {
   async stop(): Promise<void> {
     await this.#watcher.stop();
     await this.#queue.idle();
+    for (const watch of this.#sourceWatches.values()) watch.clear();
+    await this.copies.stop();
   }
 
   /** Stops, and removes the host's values and keys. */
   async forget(): Promise<void> {
     await this.stop();
+    await this.copies.forget();
     await removeValues(this.#options.runDir);
     await writeSealKeys(this.#options.dataDir, []);
   }

@@ -6,7 +6,7 @@ import { clusterUse } from '@n3x/core/machine/secret/cluster-uses';
 import { canOpen, isLocked, isRecoverable } from '@n3x/core/machine/secret/readers';
 import { type SecretUses, secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
-import { isTargetSecret, type Secret } from '@n3x/core/model/secret/secret';
+import { isOfProject, type Secret } from '@n3x/core/model/secret/secret';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { replacementAdvice } from '@n3x/core/notes/cluster-secrets';
 
@@ -46,7 +46,7 @@ export function secretView(state: ClusterState, secret: Secret, uses: SecretUses
 export function exposedSecretsField(state: ClusterState, host: string): { exposedSecrets?: number } {
   const isExposed = ({ exposedBy }: Secret): boolean => exposedBy.includes(host);
   const { length } = [
-    ...[...state.table('secret').all()].filter((one) => !isTargetSecret(one.name) && isExposed(one)),
+    ...[...state.table('secret').all()].filter((one) => isOfProject(one.name) && isExposed(one)),
     ...[...state.table('backuptarget').all()].filter(
       (one) => one.keys?.own.length && secretsOfTarget(state, one).some(isExposed),
     ),

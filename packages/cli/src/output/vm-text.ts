@@ -376,6 +376,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolea
       ['Requires', labelsText(spec.placement.requireLabels)],
       ...placementFields(spec),
       ['Secrets', spec.secrets?.join(', ')],
+      ['Carried secrets', spec.carrySecrets && (vm.carried?.paths.join(', ') || 'none yet')],
       ['Devices', claimedDevices(spec).join(', ')],
       [
         'Shares',

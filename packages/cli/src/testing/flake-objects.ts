@@ -124,6 +124,7 @@ export const EXAMPLES: Readonly<Record<string, Readonly<Record<string, object>>>
       reserve: true,
       sharedStorage: ['/mnt/nas'],
       backupExclude: ['/mnt/nas'],
+      carrySecrets: true,
       require: { disk: 'ssd' },
       features: ['kvm'],
       near: ['role=db'],

@@ -26,6 +26,7 @@ import { settleStreams } from './move/stream.ts';
 import { settlePending } from './pending/settle.ts';
 import { outdatedPermitResult, stillHolds } from './permit.ts';
 import { settleReservations } from './placement/reservations.ts';
+import { settleCarried } from './secret/carrying.ts';
 import type { ClusterState } from './state/state.ts';
 import { type Changes, Rehearsal, Transaction } from './state/transaction.ts';
 import { no, type Verdict } from './verdict.ts';
@@ -68,6 +69,7 @@ function verdictOn(tx: Transaction, term: Term, command: Command): Verdict {
     addCatalogueImages(tx);
     settleStreams(tx);
     settlePending(tx);
+    settleCarried(tx);
     settleDevices(tx, command.type === 'vmRemoved');
     if (verdict.ok && verdict.changed) settleClaims(tx);
     if (verdict.ok && verdict.changed) settleReservations(tx);

@@ -20,6 +20,7 @@ export const HARMS = [
   'SnapshotsEnd',
   'PlacementEnds',
   'FailoverEnds',
+  'CarriedSecretsEnd',
   'DataDisposable',
   'EvacuationLosesWrites',
   'VolumesDeleted',

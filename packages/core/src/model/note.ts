@@ -65,6 +65,7 @@ export const NOTE_LEVELS = {
   SnapshotsStay: 'hint',
   PlacementEnds: 'warning',
   FailoverEnds: 'warning',
+  CarriedSecretsEnd: 'warning',
   DataDisposable: 'warning',
   DataStays: 'warning',
   StaysWithOriginal: 'warning',

@@ -138,6 +138,16 @@ function* endedFailover(state: ClusterState, name: string, before: Vm, after: Vm
   };
 }
 
+function* endedSecrets(state: ClusterState, name: string, before: Vm, after: Vm): Generator<Note> {
+  const { carried, assignment, spec } = before;
+  if (spec.carrySecrets !== true || after.spec.carrySecrets === true || !carried?.paths.length) return;
+  if (carried.hostId === assignment?.hostId) return;
+  const owner = state.host(carried.hostId)?.name;
+  const wayOut = owner === undefined ? 'put them on its host first' : `move it to ${owner} first`;
+  const message = `${name} loses ${firstFew(carried.paths, NAMED_MAX)} at its next start: ${wayOut}`;
+  yield { code: 'CarriedSecretsEnd', message };
+}
+
 /**
  * Returns notes on the protections that `before` has and `after` lacks. The notes call the VM `name`, which for a
  * member is the name of its set.
@@ -149,6 +159,7 @@ export function endedProtections(state: ClusterState, name: string, before: Vm, 
     ...endedPlacement(state, name, before, after),
     ...endedForVolumes(state, name, before, after),
     ...endedFailover(state, name, before, after),
+    ...endedSecrets(state, name, before, after),
   ];
 }
 

@@ -99,6 +99,8 @@ export interface DriverVm {
   readonly detachedPaths?: readonly string[];
   /** Paths on shared storage that had files when its guest last ran. It does not start on a host where they are empty. */
   readonly filledPaths?: readonly string[];
+  /** The credential files and sources of shares that the cluster has a copy of. The host need not have them. */
+  readonly carriedPaths?: readonly string[];
   /** Set for the test of a backup. Its build must have no links that lead anywhere, and write only to its own directory. */
   readonly isolated?: true;
   /** The hardware revision that it was created with; see `hardwareOf`. */

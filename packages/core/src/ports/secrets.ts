@@ -3,12 +3,37 @@
  * wrap is a secret's data key, encrypted so that only one reader, such as a host, can open it. A recipient is the
  * public half of a seal key. `valueIndex` is the Raft index at which a secret's value was set.
  */
+import type { SecretSource } from '../model/secret/carried.ts';
 import type { Secret, Wrap } from '../model/secret/secret.ts';
 
 /** A secret, and the readers that need a wrap of it. */
 export interface WrapOrder {
   readonly secret: Secret;
   readonly missing: readonly Omit<Wrap, 'key'>[];
+}
+
+/** The sources of a VM with `carrySecrets`, and how to seal them. */
+export interface ReadOrder extends Pick<Secret, 'name' | 'version'> {
+  readonly uid: string;
+  /** All VMs whose sources this host reads. The driver need not watch those of others any more. */
+  readonly ownUids: readonly string[];
+  readonly sources: readonly SecretSource[];
+  readonly clusterId: string;
+  /** The last copy. A source that cannot be read is taken from it. */
+  readonly previous: Secret | undefined;
+  /** Whether to seal files that equal the last copy. */
+  readonly isForced: boolean;
+  readonly readers: readonly Omit<Wrap, 'key'>[];
+}
+
+/** The result of such an order. */
+export interface SourcesRead {
+  /** The sources that the copy has. */
+  readonly paths: readonly string[];
+  /** One line about the first source that could not be read. */
+  readonly message?: string | undefined;
+  /** The new copy. Absent if the last one stays, or if it would be empty. */
+  readonly value?: { readonly sealed: Secret['sealed']; readonly wraps: Wrap[] } | undefined;
 }
 
 /** Work for the driver. */
@@ -25,7 +50,11 @@ export type SecretAction =
   | { readonly type: 'wrap'; readonly orders: readonly WrapOrder[] }
   /** A file keeps its old value if the new one cannot be written. */
   | { readonly type: 'writeFiles'; readonly secrets: readonly Secret[] }
-  | { readonly type: 'removeFiles' | 'removeDisks'; readonly names: readonly string[] };
+  /** Reads and seals a VM's sources. `secretSourcesChanged` tells of their next change, once. */
+  | { readonly type: 'readSources'; readonly order: ReadOrder }
+  /** Changes the copy that the guest of this VM has, in place. */
+  | { readonly type: 'renewCopy'; readonly name: string; readonly secret: Secret }
+  | { readonly type: 'removeFiles' | 'removeDisks' | 'removeCopies'; readonly names: readonly string[] };
 
 /**
  * The lane (queue) of each action type. The worker runs one action per lane at a time. A VM's disk with secrets is
@@ -40,6 +69,9 @@ export const SECRET_LANES = {
   writeFiles: 'files',
   removeFiles: 'files',
   removeDisks: 'disks',
+  readSources: 'sources',
+  renewCopy: 'copies',
+  removeCopies: 'copies',
 } as const satisfies Record<SecretAction['type'], string>;
 
 /** What a host has. Files and disks outlive n3xd, but not a reboot. */
@@ -50,6 +82,8 @@ export interface FoundSecrets {
   readonly files: readonly { readonly name: string; readonly valueIndex: number | undefined }[];
   /** The VMs that have a disk with secrets. The VM driver has that disk written at each start. */
   readonly disks: readonly string[];
+  /** The VMs whose guests have a copy of their carried secrets. The VM driver has it written at each start. */
+  readonly copies?: readonly { readonly name: string; readonly valueIndex: number }[];
 }
 
 /** New wraps of one version of a secret. */
@@ -67,6 +101,8 @@ export interface SecretOutcome {
    * After a `wrap` action: the secrets that could be opened. A reader is left out only if its recipient is not valid.
    */
   readonly wrapped?: readonly Wrapped[];
+  /** After a `readSources` action. */
+  readonly read?: SourcesRead;
 }
 
 /** What the host must implement for secrets. */
@@ -78,6 +114,7 @@ export interface SecretPort {
 /** The inputs about secrets. */
 export type SecretInput =
   | { readonly type: 'secretDone'; readonly token: number; readonly outcome: SecretOutcome }
+  | { readonly type: 'secretSourcesChanged'; readonly uid: string }
   | { readonly type: 'secretsObserved'; readonly found: FoundSecrets }
   /**
    * A request needs a seal key, even if there are no secrets. The key that `replaces` names must not stay the newest.

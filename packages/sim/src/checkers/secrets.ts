@@ -7,6 +7,7 @@ import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { Host } from '@n3x/core/model/host/host';
 import { moveTargetId } from '@n3x/core/model/move/move';
 import type { ObjectChange } from '@n3x/core/model/object';
+import { carriedName, isCarriedName } from '@n3x/core/model/secret/carried';
 import { NO_HOST_ID, type Secret, type Wrap } from '@n3x/core/model/secret/secret';
 import { isHalted } from '@n3x/core/model/vm/vm';
 import type { DriverAction } from '@n3x/core/ports/driver';
@@ -36,11 +37,18 @@ export const SECRET_KEPT = rule('secrets kept', {
   shows: ['applies'],
 });
 
+export const SECRET_CARRIED = rule('secrets carried', {
+  summary: "the cluster has a copy of a host's files only while their VM asks for it",
+  promise: 'Nothing is copied unasked. The copy ends with the option, and with the VM.',
+  broken: 'A copy has no VM with carrySecrets. Look at the last update or deletion of that VM.',
+  shows: ['applies'],
+});
+
 /** The name of a secret whose wraps cannot be opened. It sorts first in each list, and must not delay other secrets. */
 export const DAMAGED = 'a-damaged';
 
 /** Returns the id of an *item* on one host: the wrap or the file of a secret, or the disk with the secrets of a VM. */
-function itemId(kind: 'wrap' | 'file' | 'disk', name: string, hostId: number | undefined): string {
+function itemId(kind: 'wrap' | 'file' | 'disk' | 'copy', name: string, hostId: number | undefined): string {
   return `the ${kind} of ${name} for host ${hostId}`;
 }
 
@@ -58,6 +66,11 @@ function* neededItems(state: ClusterState): Generator<string> {
     const hostId = vm.assignment?.hostId;
     for (const name of vm.spec.secrets ?? [])
       yield* [itemId('wrap', name, hostId), itemId('wrap', name, moveTargetId(vm))];
+    if (vm.spec.carrySecrets === true) {
+      const standby = (vm.standbyHosts ?? []).map((one) => one.hostId);
+      for (const id of [hostId, moveTargetId(vm), vm.carried?.hostId, ...standby]) yield itemId('wrap', carriedName(vm), id);
+      for (const id of [hostId, moveTargetId(vm)]) yield itemId('copy', carriedName(vm), id);
+    }
     if (vm.power === 'running' && !isHalted(vm)) yield itemId('disk', vm.name, hostId);
   }
   for (const { name, hosts } of state.table('secret').all()) {
@@ -82,7 +95,7 @@ function wrapItems(
 
 /** Checks secrets, in a cluster whose hosts keep their roles. */
 export class SecretChecker implements WorldObserver {
-  readonly counts = { wrapsForAgents: 0, failoversToAgents: 0, keysDropped: 0, filesWritten: 0, disksSwept: 0 };
+  readonly counts = { wrapsForAgents: 0, failoversToAgents: 0, keysDropped: 0, filesWritten: 0, disksSwept: 0, copiesWritten: 0 };
   readonly #state: () => ClusterState | undefined;
   readonly #machine: (host: ObservedHost) => SimulatedSecrets;
   /** The index since which each item has been needed without a break. */
@@ -121,6 +134,9 @@ export class SecretChecker implements WorldObserver {
     if (command.type === 'vmFailover' && result.ok && result.index === index) this.#failedOver.add(command.uid);
     if (command.type === 'hostRemove')
       for (const { valueIndex } of this.#lostSecrets(state)) this.#givenUp.add(valueIndex);
+    const asked = new Set([...state.vms()].filter((vm) => vm.spec.carrySecrets && !vm.deleting).map(carriedName));
+    const unasked = [...state.table('secret').all()].find(({ name }) => isCarriedName(name) && !asked.has(name));
+    if (unasked !== undefined) throw new Violation(SECRET_CARRIED, `after entry ${index}, ${unasked.name} has no reason`);
     this.#checkWraps(applied, state);
     this.#checkKept(`entry ${index} (${command.type})`);
   }
@@ -132,10 +148,11 @@ export class SecretChecker implements WorldObserver {
     // must have been needed at some time.
     const offered = command.type === 'secretWrap' ? command.secrets : [];
     const set = command.type === 'secretSet' ? [{ name: command.name, wraps: command.draft.value?.wraps ?? [] }] : [];
+    const carry = command.type === 'secretCarry' ? [{ name: carriedName(command), wraps: command.value?.wraps ?? [] }] : [];
     const secrets = [...state.table('secret').all()];
     const stored = wrapItems(secrets);
     const wrong =
-      wrapItems([...offered, ...set], isAgent).find((one) => !this.#everNeeded.has(one)) ??
+      wrapItems([...offered, ...set, ...carry], isAgent).find((one) => !this.#everNeeded.has(one)) ??
       stored.find((one) => !this.#storedWraps.has(one) && !this.#neededSince.has(one));
     if (wrong !== undefined) throw new Violation(SECRET_READERS, `entry ${index} has ${wrong} without a reason`);
     this.counts.wrapsForAgents += wrapItems(secrets, isAgent).filter((one) => !this.#storedWraps.has(one)).length;
@@ -192,6 +209,11 @@ export class SecretChecker implements WorldObserver {
           throw new Violation(SECRET_KEPT, `${file} gets an older value`);
         this.counts.filesWritten++;
       },
+      copy: ({ name }) => {
+        const copy = itemId('copy', name, host.id);
+        if (!this.#everNeeded.has(copy)) throw new Violation(SECRET_READERS, `${copy} is written without a reason`);
+        this.counts.copiesWritten++;
+      },
       swept: (vm) => {
         const disk = itemId('disk', vm, host.id);
         this.#checkRemoval(disk, this.#written.get(disk)?.index ?? 0);
@@ -208,7 +230,9 @@ export class SecretChecker implements WorldObserver {
     if (action.type !== 'start') return;
     const { name, spec } = action.vm;
     this.#startIndexes.set(itemId('disk', name, host.id), host.loop?.state.index ?? 0);
-    const missing = spec.secrets?.find((one) => !this.#everWrapped.has(itemId('wrap', one, host.id)));
+    const { carried } = host.loop?.state.vm(name) ?? {};
+    const isAway = carried !== undefined && carried.paths.length > 0 && carried.hostId !== host.id;
+    const missing = (isAway ? [carriedName(action.vm)] : spec.secrets)?.find((one) => !this.#everWrapped.has(itemId('wrap', one, host.id)));
     if (missing !== undefined)
       throw new Violation(SECRET_READY, `${host.name} starts ${name}, but cannot read ${missing}`);
   }
@@ -234,7 +258,7 @@ export class SecretChecker implements WorldObserver {
     if (recovery !== INVALID_RECIPIENT && unrecoverable !== undefined)
       return `the recovery key does not open ${unrecoverable.name}`;
     return members
-      .map((host) => this.#whyKeysUnsettled(state, host) ?? this.#whyValuesUnsettled(state, host))
+      .map((host) => this.#whyKeysUnsettled(state, host) ?? this.#whyValuesUnsettled(state, host) ?? this.#whyCopiesUnsettled(state, host))
       .find(Boolean);
   }
 
@@ -258,6 +282,21 @@ export class SecretChecker implements WorldObserver {
         .get(DAMAGED)
         ?.wraps.map(({ recipient }) => recipient) ?? [];
     return keys.slice(1).every((key) => stuck.includes(key)) ? undefined : `${host.name} keeps a replaced key`;
+  }
+
+  /** Reports files of this host that the cluster lacks, and a guest's copy that is old or has no guest. */
+  #whyCopiesUnsettled(state: ClusterState, host: ObservedHost): string | undefined {
+    const { copies, sources } = this.#machine(host);
+    for (const vm of [...state.vms()].filter(({ spec }) => spec.carrySecrets)) {
+      const secret = state.table('secret').get(carriedName(vm));
+      const isOwner = (vm.carried ?? vm.assignment)?.hostId === host.id;
+      if (isOwner && !secret?.sealed.data.startsWith(`${sources}/`)) return `the cluster lacks the newest secrets of ${vm.name}`;
+      const copy = copies.get(vm.name);
+      if (copy !== undefined && secret !== undefined && copy.valueIndex !== secret.valueIndex)
+        return `${vm.name} has an old copy on ${host.name}`;
+    }
+    const left = [...copies.keys()].find((name) => state.vm(name)?.assignment?.hostId !== host.id);
+    return left && `the copy of ${left} stays on ${host.name}`;
   }
 
   /**

@@ -12,6 +12,18 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
     find: '[...ofVms].map((id) => state.host(id))',
     replace: '[]',
   }),
+  bug('carried-for-every-agent', 'the carried secrets of a VM are wrapped for all agents', WHERE, {
+    find: '[...standby, state.host(vm.carried?.hostId),',
+    replace: '[...standby, ...state.hosts(),',
+  }),
+  bug('carried-outlives-option', 'the copy of carried secrets stays after their option was turned off', WHERE, {
+    find: 'vm !== undefined && carriesSecrets(vm)',
+    replace: 'vm !== undefined',
+  }),
+  bug('carried-not-renewed', 'a host does not read its changed secrets again', WHERE, {
+    find: 'this.#carrier.changed(input.uid)',
+    replace: 'this.wake()',
+  }),
   bug('wrap-outlives-vm', 'an agent keeps a wrap after its VM has gone', WHERE, {
     find: 'next.wraps.filter((wrap) => kept.has(readerOf(wrap)))',
     replace: 'next.wraps',

@@ -5,6 +5,7 @@ import type { Command } from '@n3x/core/machine/command';
 import { missingReaders, secretServers } from '@n3x/core/machine/secret/readers';
 import { secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { carriedName } from '@n3x/core/model/secret/carried';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { DAMAGED, SecretChecker } from '../checkers/secrets.ts';
 import type { Trace } from '../trace/trace.ts';
@@ -19,6 +20,8 @@ import type { WorkloadFeature } from './parts.ts';
 
 /** Number of VMs. Each has its own secret, of the same name. */
 const VM_COUNT = 8;
+/** Number of further VMs, which get a file of their first host as a credential. */
+const CARRYING_COUNT = 3;
 /** A machine loses its file of seal keys in one of this many stops of its daemon. */
 const LOSES_KEYS_ONE_IN = 8;
 
@@ -89,6 +92,7 @@ export class SecretFeature implements WorkloadFeature {
    */
   #choose(state: ClusterState, through: SimulatedHost, pick: PickRandom): Command[] {
     const random = this.#random;
+    if (random.below(4) === 0) return this.#chooseForCarried(state, through, pick);
     const name = random.below(30) === 0 ? DAMAGED : `db-${random.below(VM_COUNT)}`;
     const existing = state.table('secret').get(name);
     const roll = random.below(40);
@@ -110,6 +114,30 @@ export class SecretFeature implements WorkloadFeature {
     if (roll < 19) return [{ type: 'secretDelete', name, draft: { baseIndex: existing.changedIndex } }];
     const spec = vmSpecSchema.parse({ source: { kind: 'inline' }, vcpu: 1, memoryMib: 64, secrets: [name] });
     return [{ type: 'vmCreate', name, uid: `s${this.#sequence++}`, spec, power: 'running' }];
+  }
+
+  /** Creates, moves, changes or deletes a VM with `carrySecrets`, or gives a host new files. */
+  #chooseForCarried(state: ClusterState, through: SimulatedHost, pick: PickRandom): Command[] {
+    const name = `guest-${this.#random.below(CARRYING_COUNT)}`;
+    const vm = state.vm(name);
+    const size = { vcpu: 1, memoryMib: 64 };
+    if (vm === undefined) {
+      const prebuilt = { ...size, guest: { credentials: [{ name: 'key', path: `/run/agenix/${name}` }] } };
+      const source = { kind: 'flake', ref: `/nix/store/${'0'.repeat(32)}-${name}`, attribute: name, prebuilt };
+      const spec = vmSpecSchema.parse({ source, ...size, disposable: true, failover: 'restart', carrySecrets: true });
+      return [{ type: 'vmCreate', name, uid: `s${this.#sequence++}`, spec, power: 'running' }];
+    }
+    const roll = this.#random.below(16);
+    const { carrySecrets, ...without } = vm.spec;
+    if (roll === 0) return [{ type: 'vmDelete', name }];
+    if (roll === 1 || carrySecrets === undefined)
+      return [{ type: 'vmUpdate', name, spec: carrySecrets ? without : { ...without, carrySecrets: true } }];
+    const host = pick(this.#world().hosts) ?? through;
+    if (roll < 7 && vm.assignment !== null)
+      return [{ type: 'vmMove', name, uid: vm.uid, epoch: vm.assignment.epoch, cause: 'migrate', targetId: host.id }];
+    this.#trace?.record({ type: 'note', text: `${host.name} gets new files of secrets` });
+    this.#machines.of(host).changeSources(`files${this.#sequence++}`);
+    return [];
   }
 
   /** The step of `host rekey` that concerns secrets. */
@@ -151,6 +179,9 @@ export class SecretFeature implements WorkloadFeature {
     const lost = [...state.table('secret').all()].find(
       (secret) => secret.name !== DAMAGED && !living.some((host) => this.#machines.of(host).opens(secret)),
     );
+    const vm = [...state.vms()].find((one) => carriedName(one) === lost?.name);
+    // A host that still has the files seals them again by itself.
+    if (vm !== undefined) return state.host(vm.carried?.hostId) ? [] : [{ type: 'vmDelete', name: vm.name }];
     return lost === undefined ? [] : this.#setSecretRequest(state, through, lost.name);
   }
 }

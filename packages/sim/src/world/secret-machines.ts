@@ -2,6 +2,7 @@
 import type { Random } from '@n3x/core/base/random';
 import { SECRET_NOT_READY } from '@n3x/core/host/vm/secret-blocker';
 import type { LoopInput } from '@n3x/core/loop/input';
+import { carriedSecret } from '@n3x/core/machine/secret/carried';
 import { secretsOf } from '@n3x/core/machine/secret/uses';
 import type { DriverPort } from '@n3x/core/ports/driver';
 import type { ObservedHost, WorldObserver } from './observer.ts';
@@ -10,8 +11,8 @@ import type { Tampering } from './tampering.ts';
 import type { World } from './world.ts';
 
 /**
- * Wraps a VM driver so that it handles each VM's disk of secrets as n3xd does. A start first writes that disk and fails
- * if it cannot, and a stop removes the disk.
+ * Wraps a VM driver so that it handles each VM's disk of secrets as n3xd does. A start first writes that disk, or the
+ * copy of its carried secrets, and fails if it cannot. A stop removes them.
  */
 function withSecretDisks(
   host: ObservedHost,
@@ -23,14 +24,19 @@ function withSecretDisks(
     ...driver,
     perform: (token, action) => {
       if (action.type === 'stop' || action.type === 'remove') secrets.removeDisk(action.name);
-      if (action.type !== 'start' || action.vm.spec.secrets === undefined) return driver.perform(token, action);
+      const state = host.loop?.state;
+      if (action.type !== 'start' || state === undefined) return driver.perform(token, action);
       const { name, spec } = action.vm;
-      const values = secretsOf(name, spec).flatMap((one) => host.loop?.state.table('secret').get(one) ?? []);
-      secrets.writeDisk(name, values, (message) => {
+      const start = (message: string | undefined): void => {
         if (message === undefined) return driver.perform(token, action);
         const outcome = { ok: false, reason: SECRET_NOT_READY, message, retriable: true } as const;
         deliver({ type: 'driverDone', token, outcome });
-      });
+      };
+      const carried = spec.carrySecrets && carriedSecret(state, action.vm);
+      if (carried && state.vm(name)?.carried?.hostId !== host.id) return secrets.writeCopy(name, carried, start);
+      if (spec.secrets === undefined) return start(undefined);
+      const values = secretsOf(name, spec).flatMap((one) => state.table('secret').get(one) ?? []);
+      secrets.writeDisk(name, values, start);
     },
   };
 }

@@ -7,6 +7,7 @@ import type { Random } from '@n3x/core/base/random';
 import type { Reader } from '@n3x/core/machine/secret/readers';
 import type { Secret, Wrap } from '@n3x/core/model/secret/secret';
 import {
+  type ReadOrder,
   SECRET_LANES,
   type SecretAction,
   type SecretInput,
@@ -48,6 +49,8 @@ export interface SecretWatch {
   file?(before: Secret | undefined, after: Secret | undefined): void;
   /** The disk with a VM's secrets is written. */
   disk?(vm: string, secrets: readonly Secret[]): void;
+  /** A guest gets a copy of its carried secrets. */
+  copy?(secret: Secret): void;
   /** The worker removes the disk of a VM. */
   swept?(vm: string): void;
 }
@@ -56,6 +59,7 @@ export interface SecretWatch {
 export interface SimulatedSecretDriver extends SecretPort {
   writeDisk(vm: string, secrets: readonly Secret[], done: (failure: string | undefined) => void): void;
   removeDisk(vm: string): void;
+  writeCopy(vm: string, secret: Secret, done: (failure: string | undefined) => void): void;
 }
 
 /** The state that a daemon loses when it ends. */
@@ -64,6 +68,8 @@ interface Daemon {
   readonly deliver: (input: SecretInput) => void;
   /** The names of the secrets whose files this daemon has written. */
   readonly written: Set<string>;
+  /** The uids of the VMs whose sources it watches. */
+  readonly watched: Set<string>;
   /** The queued steps of each lane. Steps in one lane run in order, and the first is in progress. */
   readonly lanes: Map<string, (() => void)[]>;
   /** The seal keys that it has read. Undefined until it has read them. */
@@ -78,6 +84,10 @@ export class SimulatedSecrets {
   readonly files = new Map<string, Secret>();
   /** The secrets on each VM's disk of secrets, by the name of the VM. */
   readonly disks = new Map<string, readonly Secret[]>();
+  /** The carried secrets that each guest has, by the name of its VM. */
+  readonly copies = new Map<string, Secret>();
+  /** The content of every credential file on this machine. */
+  sources = 'first';
   /** The file accesses that fail every time. `memory` is where the files and disks of secrets are kept. */
   readonly broken = new Set<'readKeys' | 'writeKeys' | 'memory'>();
   /** Whether steps are slow or fail at random. */
@@ -95,7 +105,7 @@ export class SimulatedSecrets {
 
   /** A daemon starts. */
   attach(deliver: Daemon['deliver']): SimulatedSecretDriver {
-    const daemon: Daemon = { deliver, written: new Set(), lanes: new Map(), keys: undefined };
+    const daemon: Daemon = { deliver, written: new Set(), watched: new Set(), lanes: new Map(), keys: undefined };
     this.#daemon = daemon;
     return {
       perform: (token, action) =>
@@ -114,7 +124,17 @@ export class SimulatedSecrets {
           }
           this.#observe(daemon, () => done(failure));
         }),
-      removeDisk: (vm) => this.#enqueue(daemon, 'disks', () => void this.disks.delete(vm)),
+      removeDisk: (vm) => {
+        this.#enqueue(daemon, 'disks', () => void this.disks.delete(vm));
+        if (!this.copies.has(vm)) return;
+        this.#enqueue(daemon, 'copies', () => void this.copies.delete(vm));
+      },
+      writeCopy: (vm, secret, done) =>
+        this.#enqueue(daemon, 'copies', () => {
+          const failure = this.#open(daemon, secret) ?? this.#accessFile('memory');
+          if (failure === undefined) this.#putCopy(vm, secret);
+          this.#observe(daemon, () => done(failure));
+        }),
     };
   }
 
@@ -124,6 +144,7 @@ export class SimulatedSecrets {
     if (kind === 'process') return;
     this.files.clear();
     this.disks.clear();
+    this.copies.clear();
   }
 
   /** Whether one of these keys opens the secret. */
@@ -156,7 +177,13 @@ export class SimulatedSecrets {
         name,
         valueIndex: daemon.written.has(name) ? this.files.get(name)?.valueIndex : undefined,
       }));
-      const found = { keys: daemon.keys, files, disks: [...this.disks.keys()].sort() };
+      const copies = [...this.copies].map(([name, { valueIndex }]) => ({ name, valueIndex }));
+      const found = {
+        keys: daemon.keys,
+        files,
+        disks: [...this.disks.keys()].sort(),
+        ...(copies.length > 0 && { copies }),
+      };
       daemon.deliver({ type: 'secretsObserved', found });
       if (this.#daemon === daemon) then();
     });
@@ -209,6 +236,34 @@ export class SimulatedSecrets {
     return undefined;
   }
 
+  #putCopy(vm: string, secret: Secret): void {
+    this.#watch.copy?.(secret);
+    this.copies.set(vm, secret);
+  }
+
+  /** Gives all sources on this machine a new content, as a switch of the host does. */
+  changeSources(content: string): void {
+    this.sources = content;
+    const daemon = this.#daemon;
+    if (daemon === undefined) return;
+    for (const uid of daemon.watched) this.#later(daemon, () => daemon.deliver({ type: 'secretSourcesChanged', uid }));
+    daemon.watched.clear();
+  }
+
+  #readSources(
+    daemon: Daemon,
+    { uid, sources, clusterId, version, previous, isForced, readers }: ReadOrder,
+  ): SecretOutcome {
+    const failure = previous && this.#open(daemon, previous);
+    if (failure !== undefined) return { failure };
+    daemon.watched.add(uid);
+    const paths = sources.map(({ path }) => path);
+    if (paths.length === 0 || (!isForced && previous?.sealed.data.startsWith(`${this.sources}/`)))
+      return { read: { paths } };
+    const data = `${this.sources}/${version}`;
+    return { read: { paths, value: { sealed: { clusterId, data }, wraps: wrapsOf(data, readers) } } };
+  }
+
   #carryOut(daemon: Daemon, action: SecretAction): SecretOutcome {
     switch (action.type) {
       case 'look':
@@ -236,6 +291,16 @@ export class SimulatedSecrets {
         return { failure: this.#remove('files', action.names) };
       case 'removeDisks':
         return { failure: this.#remove('disks', action.names) };
+      case 'readSources':
+        return this.#readSources(daemon, action.order);
+      case 'renewCopy': {
+        const failure = this.#open(daemon, action.secret) ?? this.#accessFile('memory');
+        if (failure === undefined && this.copies.has(action.name)) this.#putCopy(action.name, action.secret);
+        return { failure };
+      }
+      case 'removeCopies':
+        for (const name of action.names) this.copies.delete(name);
+        return {};
     }
   }
 }

@@ -26,7 +26,7 @@ let
     };
     microvm = microvm // {
       shares = [ ];
-      qemu.extraArgs = [
+      qemu.extraArgs = microvm.qemu.extraArgs ++ [
         "-object"
         "memory-backend-memfd,id=memory,size=${toString microvm.mem}M,share=on"
         "-machine"

@@ -19,7 +19,7 @@ import {
 import { secretUses } from '@n3x/core/machine/secret/uses';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Note, noteLists } from '@n3x/core/model/note';
-import { isDelivered, isTargetSecret, type Secret } from '@n3x/core/model/secret/secret';
+import { isDelivered, isOfProject, type Secret } from '@n3x/core/model/secret/secret';
 import { sizeProblem } from '@n3x/core/model/secret/secret-limits';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { hostsLosing, knownValueNotes, newValueNotes, withdrawalNotes } from '@n3x/core/notes/cluster-secrets';
@@ -173,7 +173,7 @@ async function listSecrets(call: Call<'listSecrets'>): Promise<RouteResult<'list
     if (project !== undefined) knownProject(state, project);
     const uses = secretUses(state);
     return [...state.table('secret').all()]
-      .filter(({ name }) => !isTargetSecret(name))
+      .filter(({ name }) => isOfProject(name))
       .filter(({ name }) => (project === undefined || projectOf(name) === project) && call.caller.sees('secret', name))
       .map((secret) => secretView(state, secret, uses));
   });
@@ -274,7 +274,11 @@ async function unlockSecrets(call: Call<'unlockSecrets'>): Promise<RouteResult<'
   const locked = lockedSecrets(call.stateNow());
   const unlocked = before.filter(({ name }) => !locked.some((one) => one.name === name));
   const names = (all: readonly Secret[]) =>
-    all.flatMap(({ name, keyOf }) => (isTargetSecret(name) ? ((keyOf && `of backup target ${keyOf}`) ?? []) : name));
+    all.flatMap(({ name, keyOf }) =>
+      isOfProject(name)
+        ? name
+        : ((keyOf && `of backup target ${keyOf}`) ?? uses.get(name)?.map((vm) => `of VM ${vm.name}`) ?? []),
+    );
   if (unlocked.length > 0) return { unlocked: names(unlocked), locked: names(locked) };
   throw new N3xError(
     'N3X_REFUSED',

@@ -7,11 +7,12 @@ import type { DriverVm } from '@n3x/core/ports/driver';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { discard, replaceLink } from '../../base/guarded-files.ts';
+import type { Keyring } from '../../secrets/keyring.ts';
 import type { Layout } from './layout.ts';
 
-/** Returns this host's store of disks with secrets. Undefined while the host belongs to no cluster. */
+/** Returns this host's store of disks and copies with secrets. Undefined while the host belongs to no cluster. */
 export type SecretDisks = () => Promise<
-  { writeDisk(vm: DriverVm): Promise<string>; removeDisk(name: string): Promise<void> } | undefined
+  Pick<Keyring, 'writeDisk' | 'removeDisk' | 'writeCopies' | 'removeCopies'> | undefined
 >;
 
 interface Context {

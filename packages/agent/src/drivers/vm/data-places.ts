@@ -44,14 +44,15 @@ async function isThere(path: string): Promise<boolean> {
 
 /**
  * Returns the images and shares that are not backed by a volume. It leaves out those that the runner's own `preStart`
- * script handles.
+ * script handles, and the shares of secrets that n3x carries.
  */
-function plainPlaces({ volumes = [] }: DriverVm, places: readonly DataPlace[]): DataPlace[] {
+function plainPlaces({ volumes = [], carriedPaths = [] }: DriverVm, places: readonly DataPlace[]): DataPlace[] {
   return places.filter(
     (place) =>
       isOnDisk(place) &&
       place.obstacle !== 'script' &&
       place.obstacle !== 'scratch' &&
+      !carriedPaths.includes(place.path) &&
       !volumes.some((volume) => serves(volume, place)),
   );
 }

@@ -42,6 +42,7 @@ import type { MachineHost } from './boot/machines.ts';
 import { asBuilt, type MadeRunner, type VmBuilder } from './build/vm-builder.ts';
 import { installPlaces, noteCreatedImages, preparePlaces } from './data-places.ts';
 import type { FrozenVms } from './frozen-vms.ts';
+import { attachCopies, detachCopies, refuseCopiesWithoutUnits } from './guest-copies.ts';
 import type { Transfers } from './live/transfers.ts';
 import { refusePortsInUse } from './ports/host-ports.ts';
 import { forgetLostLease } from './supervise/run-end.ts';
@@ -148,6 +149,7 @@ export class VmActions {
     await this.#context.buildersGone;
     const { built, resources } = await this.make(vm, signal);
     await checkArrival(this.#declaredHost, vm);
+    await refuseCopiesWithoutUnits(this.#context, vm);
     await installPlaces(layout, vm, built.runner, resources?.places);
     await writeBuilt(layout, vm.name, built, vm.rebuilds);
     await writeTaps(layout, vm, resources?.taps);
@@ -367,6 +369,7 @@ export class VmActions {
     const { vm, cdroms = [] } = action;
     await (await import('./start-io.ts')).prepareIo(this.#context, vm, runner);
     await attachSecrets(this.#context, vm);
+    await attachCopies(this.#context, vm, runner);
     const { layout } = this.#context;
     await handOverSockets(layout.directory(vm.name), layout.owner);
     await reserveVirtiofsFiles(layout, vm.name, runner);
@@ -461,6 +464,7 @@ export class VmActions {
     );
     await this.#context.switches?.forget(name);
     await detachSecrets(this.#context, name);
+    await detachCopies(this.#context, name);
     await this.#context.devices?.stopped(name);
     await afterStop(this.#declaredHost, name);
     await noteCreatedImages(layout, name);
@@ -479,6 +483,7 @@ export class VmActions {
         throw new DriverFailure('StillRunning', `${name} is running: stop it before removing it`, true);
       }
     }
+    await detachCopies(this.#context, name);
     await this.#context.supervisor.forget(name);
     await detachDeclared(this.#declaredHost, name);
     const attribute = livesOn && (await readGuest(layout, name))?.attribute;

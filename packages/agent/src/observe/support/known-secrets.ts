@@ -6,12 +6,15 @@ import { addEnvironment, allowedFields, mapStrings } from '@n3x/core/api/support
 import { N3xError } from '@n3x/core/base/errors';
 import type { Redactor } from '@n3x/core/base/redaction';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { isCarriedName } from '@n3x/core/model/secret/carried';
 import { isTargetSecret } from '@n3x/core/model/secret/secret';
 import { decodeKeys } from '../../backups/keys/stored-keys.ts';
 import { readdir, readFile } from '../../base/disk.ts';
 import { exists } from '../../base/files.ts';
 import type { ConfigFile } from '../../config/schema.ts';
 import { TLS_KEYS_FILE } from '../../http/tls-keys.ts';
+import { unpack } from '../../secrets/carried-files.ts';
+import { contentsOf } from '../../secrets/file-tree.ts';
 import type { Keyring } from '../../secrets/keyring.ts';
 import { type Subject, textOf } from '../doctor/survey/subject.ts';
 
@@ -79,6 +82,10 @@ export async function addClusterSecrets(
   await inSlices(state.table('secret').all(), async (secret) => {
     try {
       const value = await (await keyring()).open(secret);
+      if (isCarriedName(secret.name)) {
+        for (const { tree } of unpack(value)) for (const content of contentsOf(tree)) redactor.addSecret(content);
+        return;
+      }
       const stored = isTargetSecret(secret.name) ? decodeKeys(value) : undefined;
       const { key, credentials, sshKey } = stored?.values ?? {};
       for (const one of stored ? [key, credentials, sshKey, ...stored.former] : [value])

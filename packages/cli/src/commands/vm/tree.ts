@@ -218,6 +218,7 @@ the other labels. Such a pair also exists for --module and for each repeatable o
     'update',
   )
     .option('--no-disposable', 'remove --disposable')
+    .option('--no-carry-secrets', 'remove --carry-secrets, and the copies')
     .option('--no-host-access', 'remove --host-access')
     .option('--no-reserve', 'remove --reserve')
     .option('--no-switch', 'remove --switch')

@@ -15,6 +15,7 @@ const COMMON = {
   priority: 0,
   disposable: true,
   hostAccess: true,
+  carrySecrets: true,
   failover: 'restart',
   hostLossGraceSeconds: 90,
   maxLossSeconds: 7200,

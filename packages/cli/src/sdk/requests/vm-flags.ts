@@ -284,6 +284,13 @@ export const VM_FLAG_GROUPS: Readonly<Record<string, readonly VmFlag[]>> = {
         all((_, paths) => [...new Set(paths)].sort()),
       )
       .removedBy('none'),
+    flag('--carry-secrets', 'take its credentialFiles and its shares of sops-nix or agenix to its other hosts')
+      .sets(
+        'spec',
+        'carrySecrets',
+        one((): true => true),
+      )
+      .removedBy('false'),
     flag(
       '--backup-exclude <place>',
       'an image, share, shared folder or device outside its volumes that backups may lack',

@@ -3,6 +3,7 @@
  * data key, encrypted for one reader, such as a host. A "recipient" is the public key that it is encrypted to.
  */
 
+import { carryingVms } from '../../machine/secret/carried.ts';
 import { WRAPS_PER_COMMAND } from '../../machine/secret/commands.ts';
 import { canOpen, neededKeys, type Reader, secretsToRewrap } from '../../machine/secret/readers.ts';
 import { secretUses } from '../../machine/secret/uses.ts';
@@ -35,6 +36,11 @@ export interface SecretsPlan {
   readonly orders: readonly WrapOrder[];
   /** The seal keys to report to the cluster. */
   readonly announce?: readonly string[];
+}
+
+/** Whether the cluster has secrets, or is about to. */
+export function needsKeys(state: ClusterState): boolean {
+  return state.table('secret').size > 0 || carryingVms(state).length > 0;
 }
 
 /** Whether the host has keys, and the cluster knows exactly these. */
@@ -111,7 +117,7 @@ export function reconcileSecrets(view: SecretsView): SecretsPlan {
   if (!view.current) return plan;
   const disks = leftoverDisks(view);
   if (disks.length > 0) actions.push({ type: 'removeDisks', names: disks });
-  if (state.table('secret').size === 0 && view.keyRequest === undefined) return plan;
+  if (!needsKeys(state) && view.keyRequest === undefined) return plan;
   const keyChange = keyAction(view);
   if (keyChange !== undefined) actions.push(keyChange);
   if (found.keys === undefined || found.keys.length === 0) return plan;

@@ -5,6 +5,7 @@
 import type { BackoffLimits } from '../../base/backoff.ts';
 import { SECRETS_PER_COMMAND } from '../../machine/secret/commands.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
+import type { Host } from '../../model/host/host.ts';
 import { NO_HOST_ID, type Secret } from '../../model/secret/secret.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import {
@@ -17,7 +18,8 @@ import {
 } from '../../ports/secrets.ts';
 import { Attempts } from '../attempts.ts';
 import { type Turn, Worker } from '../worker.ts';
-import { reconcileSecrets, type SecretsView, stillWanted } from './reconcile.ts';
+import { Carrier, copyActions } from './carrier.ts';
+import { isAnnounced, needsKeys, reconcileSecrets, type SecretsView, stillWanted } from './reconcile.ts';
 
 /** The minimum and maximum back-off in ms before an action is repeated. */
 const RETRY: BackoffLimits = [1_000, 4_000];
@@ -37,6 +39,8 @@ function purposeOf({ secret, missing }: WrapOrder): string {
 /** Does not use its driver until the cluster has a secret, or the host has or needs a key. */
 export class SecretWorker extends Worker<'secrets', SecretAction> {
   #found: FoundSecrets | undefined;
+  readonly #carrier = new Carrier();
+  #copyTurn = 0;
   #keyRequest: SecretsView['keyRequest'];
   /** By host id: the last recipient for which no wrap could be made. */
   readonly #invalidRecipients = new Map<number, string>();
@@ -65,10 +69,10 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     needs: 'secrets' as const,
     runsAlways: true as const,
     pollTicks: 4,
-    restTicks: 0,
+    restTicks: REST_TICKS,
     revision: (state: ClusterState): number => {
       const { version } = state.table('secret');
-      if (this.#found === undefined) return version;
+      if (this.#found === undefined) return version + state.table('vm').version;
       const targets = state.table('backuptarget');
       // An agent reads the login of a target only while it has work there.
       const hasAgentLogins = [...targets.all()].some(({ keys }) => keys?.forAgents !== undefined);
@@ -81,6 +85,7 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type === 'secretsObserved') this.#found = input.found;
     else if (input.type === 'secretDone') this.#done(input.token, input.outcome, nowMs);
+    else if (input.type === 'secretSourcesChanged') this.#carrier.changed(input.uid);
     else if (input.type === 'sealKeyWanted') {
       this.#keyRequest = { replaces: input.replaces ?? this.#keyRequest?.replaces };
       // The request waits for the result of an attempt, so skip any back-off.
@@ -91,7 +96,7 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     this.wake();
   }
 
-  #done(token: number, { failure, wrapped = [] }: SecretOutcome, nowMs: number): void {
+  #done(token: number, { failure, wrapped = [], read }: SecretOutcome, nowMs: number): void {
     const action = this.ended(token);
     if (action === undefined) return;
     if (failure === undefined) this.#failed.delete(action.type);
@@ -100,6 +105,7 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
       if (isNews) this.host.ports.journal.log('warn', 'secrets.delayed', { message: failure });
       this.#failed.record(action.type, '', nowMs, { failure });
     }
+    if (action.type === 'readSources') this.#carrier.ended(action.order, read);
     if (action.type === 'writeFiles') {
       for (const { name, modifiedIndex } of action.secrets)
         this.#writeAttempts.record(name, `${modifiedIndex}`, nowMs, {});
@@ -131,7 +137,7 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     const host = state.host(this.host.id);
     const found = this.#found;
     const keyRequest = this.#keyRequest;
-    const isUsed = state.table('secret').size > 0 || host?.sealKeys !== undefined || keyRequest !== undefined;
+    const isUsed = needsKeys(state) || host?.sealKeys !== undefined || keyRequest !== undefined;
     const isIdle = !isUsed && found === undefined;
     this.#settledIn = isIdle ? state : undefined;
     if (isIdle || host === undefined) return;
@@ -154,18 +160,34 @@ export class SecretWorker extends Worker<'secrets', SecretAction> {
     for (const action of actions) this.#beginIfDue(action, nowMs);
     this.#writeFiles(writes, nowMs);
     this.#proposeAndMakeWraps(orders, turn);
+    const isCarrying = current && this.#carry(state, host, found, nowMs);
     if (announce !== undefined) {
       this.host.offer('hostSealKeys', { type: 'hostSealKeys', hostId: host.id, sealKeys: [...announce] });
-    } else if (current && actions.length + writes.length + orders.length === 0) this.#settledIn = state;
+    } else if (current && !isCarrying && actions.length + writes.length + orders.length === 0) this.#settledIn = state;
   }
 
-  #beginIfDue(action: SecretAction, nowMs: number): void {
-    if (!this.#failed.isWaiting(action.type, '', nowMs)) this.#beginIfFree(action);
+  /** Does the work for carried secrets, and returns whether there is any. */
+  #carry(state: ClusterState, host: Host, found: FoundSecrets, nowMs: number): boolean {
+    const actions = copyActions(state, host, found);
+    // The first in line may keep failing, so they take turns.
+    const action = actions[this.#copyTurn++ % actions.length];
+    if (action !== undefined) this.#beginIfDue(action, nowMs);
+    if (found.keys === undefined || !isAnnounced(host, found.keys)) return actions.length > 0;
+    const { next, commands } = this.#carrier.work(state, host);
+    if (next !== undefined && this.#beginIfDue({ type: 'readSources', order: next.order }, nowMs))
+      this.#carrier.began(next);
+    for (const command of commands) this.host.offer(`secretCarry/${command.uid}`, command);
+    return next !== undefined || actions.length + commands.length > 0;
   }
 
-  #beginIfFree(action: SecretAction): void {
-    if (!this.lanes(({ type }) => SECRET_LANES[type]).has(SECRET_LANES[action.type]))
-      this.begin(this.host.ports.secrets, action);
+  #beginIfDue(action: SecretAction, nowMs: number): boolean {
+    return !this.#failed.isWaiting(action.type, '', nowMs) && this.#beginIfFree(action);
+  }
+
+  #beginIfFree(action: SecretAction): boolean {
+    if (this.lanes(({ type }) => SECRET_LANES[type]).has(SECRET_LANES[action.type])) return false;
+    this.begin(this.host.ports.secrets, action);
+    return true;
   }
 
   #writeFiles(writes: readonly Secret[], nowMs: number): void {

@@ -102,6 +102,7 @@ export function driverVm(vm: Vm, epoch: number): DriverVm {
     ...(vm.isolated === undefined ? {} : { isolated: vm.isolated }),
     ...neededVolumes(vm),
     ...filledPaths(vm),
+    ...(vm.carried?.paths.length ? { carriedPaths: vm.carried.paths } : {}),
     ...known,
   };
 }

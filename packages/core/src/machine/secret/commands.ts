@@ -3,6 +3,7 @@
  * data key (`sealed`). A "wrap" is that data key, encrypted for one reader's public key (its "recipient").
  */
 import { z } from 'zod';
+import { carriedNameSchema, readingFields } from '../../model/secret/carried.ts';
 import {
   onNewVersionSchema,
   recipientSchema,
@@ -33,7 +34,7 @@ const baseIndex = z.int().min(0);
 export const targetSecretSchema = z.strictObject({ name: targetSecretNameSchema, sealed: sealedSchema, wraps });
 export type NewTargetSecret = z.infer<typeof targetSecretSchema>;
 
-const anyName = z.union([name, since(9, 'refuse', targetSecretNameSchema)]);
+const anyName = z.union([name, since(9, 'refuse', targetSecretNameSchema), since(9, 'refuse', carriedNameSchema)]);
 
 /**
  * Commands about secrets. `draft` holds what the proposing host has prepared for the request, and differs between its
@@ -64,6 +65,18 @@ export const SECRET_COMMANDS = [
   // Sets the public half of the recovery key, which can open the secrets. An existing one is replaced only with
   // `replace`.
   z.strictObject({ type: z.literal('secretRecovery'), recipient: recipientSchema, replace: z.boolean() }),
+  /**
+   * A host has read the sources of a VM with `carrySecrets`. `baseIndex` is the index of the last reading, or 0. Without
+   * `value`, the copy stays.
+   */
+  z.strictObject({
+    type: z.literal('secretCarry'),
+    name,
+    uid: z.string().max(128),
+    baseIndex,
+    ...readingFields,
+    value: z.strictObject({ sealed: sealedSchema, wraps }).optional(),
+  }),
   // A host reports the public halves of its seal keys, newest first.
   z.strictObject({ type: z.literal('hostSealKeys'), hostId, sealKeys: sealKeysSchema }),
 ] as const;

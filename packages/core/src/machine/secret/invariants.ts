@@ -1,5 +1,6 @@
 /** Invariants of secrets. */
-import { isTargetSecret, NO_HOST_ID, readerOf } from '../../model/secret/secret.ts';
+import { isCarriedName } from '../../model/secret/carried.ts';
+import { isOfProject, NO_HOST_ID, readerOf } from '../../model/secret/secret.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { findProject } from '../project/find.ts';
 import type { ClusterState } from '../state/state.ts';
@@ -13,8 +14,9 @@ import { secretsOfSet, secretUses } from './uses.ts';
 export function checkSecrets(state: ClusterState, found: string[]): void {
   const secrets = state.table('secret');
   const ipmiSecrets = [...state.hosts()].flatMap(({ powerMethod: one }) => (one?.type === 'ipmi' ? one.secret : []));
+  const uses = secretUses(state);
   for (const name of [
-    ...secretUses(state).keys(),
+    ...uses.keys(),
     ...ipmiSecrets,
     ...[...state.table('backuptarget').all()].flatMap(({ keys }) => [keys?.secret ?? [], keys?.forAgents ?? []].flat()),
     ...[...state.table('vmset').all()].flatMap(secretsOfSet),
@@ -22,8 +24,10 @@ export function checkSecrets(state: ClusterState, found: string[]): void {
     if (secrets.get(name) === undefined) found.push(`secret ${name} is in use, but does not exist`);
   }
   for (const { name, wraps, toldHostIds } of secrets.all()) {
-    if (!isTargetSecret(name) && findProject(state, projectOf(name)) === undefined)
+    if (isOfProject(name) && findProject(state, projectOf(name)) === undefined)
       found.push(`secret ${name} has no project`);
+    if (isCarriedName(name) && uses.get(name)?.[0]?.spec.carrySecrets !== true)
+      found.push(`secret ${name} has the files of no VM with carrySecrets`);
     const ids = wraps.map(({ hostId }) => hostId);
     if (new Set(wraps.map(readerOf)).size < ids.length) found.push(`secret ${name} has two wraps for one reader`);
     for (const id of ids.filter((one) => one !== NO_HOST_ID)) {

@@ -8,7 +8,10 @@ import { isActive } from '../../model/backup/backup-job.ts';
 import type { Host } from '../../model/host/host.ts';
 import { imageState } from '../../model/image/image.ts';
 import { moveTargetId } from '../../model/move/move.ts';
+import { isCarriedName } from '../../model/secret/carried.ts';
 import { isForHost, NO_HOST_ID, readerOf, type Secret, type Wrap } from '../../model/secret/secret.ts';
+import type { Vm } from '../../model/vm/vm.ts';
+import { declaringHost } from '../deploy/owners.ts';
 import { memo } from '../state/memo.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { SecretUses } from './uses.ts';
@@ -56,6 +59,12 @@ export function hostsAtWork(state: ClusterState, target: string): number[] {
   return [...jobs, ...lostTemplates.flatMap(({ copies }) => copies)].map(({ hostId }) => hostId);
 }
 
+/** The further readers of a VM's carried secrets: its standby hosts, and the hosts that have read or will read the files. */
+function carriers(state: ClusterState, vm: Vm): (Host | undefined)[] {
+  const standby = (vm.standbyHosts ?? []).map(({ hostId }) => state.host(hostId));
+  return [...standby, state.host(vm.carried?.hostId), declaringHost(state, vm)];
+}
+
 /**
  * Returns the hosts that may read a secret: all but agents, the hosts that run or are receiving its VMs, the hosts that
  * it is delivered to, and those that need it for their work in a backup target.
@@ -68,6 +77,7 @@ function entitledHosts(state: ClusterState, secret: Readable, uses: SecretUses):
   const named = secret.hosts === 'all' ? [] : secret.hosts.flatMap((name) => state.hostByName(name) ?? []);
   const others = [
     ...[...ofVms].map((id) => state.host(id)),
+    ...(isCarriedName(secret.name) ? (uses.get(secret.name) ?? []).flatMap((vm) => carriers(state, vm)) : []),
     ...atWork.map((id) => state.host(id)),
     ...named.filter((one) => isForHost(secret, one)),
   ];

@@ -1,5 +1,6 @@
 /** Finds the secrets that a VM or set uses, and the VMs that use a secret. */
 import { ERROR_CODES } from '../../base/errors.ts';
+import { carriedName } from '../../model/secret/carried.ts';
 import type { VmSet } from '../../model/set/vm-set.ts';
 import type { Vm, VmSpec } from '../../model/vm/vm.ts';
 import { projectOf, qualifiedName } from '../../model/vm/vm-name.ts';
@@ -24,6 +25,7 @@ export type SecretUses = ReadonlyMap<string, readonly Vm[]>;
 export function secretUses(state: ClusterState): SecretUses {
   const uses = new Map<string, Vm[]>();
   for (const vm of state.vms()) {
+    if (vm.carried?.paths.length) uses.set(carriedName(vm), [vm]);
     if (vm.spec.secrets === undefined) continue;
     for (const name of secretsOf(vm.name, vm.spec)) {
       if (!uses.has(name)) uses.set(name, []);

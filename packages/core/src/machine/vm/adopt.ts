@@ -11,6 +11,7 @@ import type { Entry } from '../kind.ts';
 import { applyAddressDraft } from '../network/address-allocation.ts';
 import { decision, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
+import { secretsOwner } from '../secret/carried.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { releaseDeclared } from '../volume/transfer.ts';
@@ -78,6 +79,11 @@ export function applyVmRelease(tx: Transaction, command: VmCommand<'vmRelease'>)
   }
   if (vm.spec.secrets !== undefined) {
     const message = `VM ${name} has secrets, and cannot start without n3x: first run \`n3xctl vm update ${name} --secret none\``;
+    return no(ERROR_CODES.refused, message, { name });
+  }
+  const owner = vm.carried?.paths.length ? secretsOwner(tx.state, vm) : undefined;
+  if (owner !== undefined && owner.id !== vm.assignment.hostId) {
+    const message = `VM ${name} gets its secrets from ${owner.name} through n3x: first run \`n3xctl vm migrate ${name} --to ${owner.name}\``;
     return no(ERROR_CODES.refused, message, { name });
   }
   if (usedDevices(vm.spec).length > 0) {

@@ -44,6 +44,7 @@ import { vmsOfProject } from '../state/project-use.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
 import { maintenanceProblems } from './backup-maintenance.ts';
+import { carriedProblems } from './carried.ts';
 import { comparisonProblems } from './comparisons.ts';
 import { copiesOf } from './copies.ts';
 import { notGrownProblem, unprotectedProblem } from './data-places.ts';
@@ -406,6 +407,7 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   if (small !== undefined) found.push(warning(vm, 'size', 'DiskNotGrown', small));
   const unprotected = unprotectedProblem(vm);
   if (unprotected !== undefined) found.push(warning(vm, 'data', 'DataUnprotected', unprotected));
+  for (const [code, message] of carriedProblems(state, vm)) found.push(warning(vm, code, code, message));
   const collision = collisionProblem(state, vm);
   if (collision !== undefined) found.push(warning(vm, 'claims', COLLIDES, collision));
   const degraded = degradedMirror(state, vm);

@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { nameSchema } from '../names.ts';
 import { vmNameSchema } from '../vm/vm-name.ts';
+import { carriedNameSchema, isCarriedName } from './carried.ts';
 import { SECRET_BYTES_MAX, VM_SECRETS_MAX } from './secret-limits.ts';
 
 /** The `hostId` in a wrap for the recovery key, or for the key of a backup target. */
@@ -82,10 +83,15 @@ export function isTargetSecret(name: string): boolean {
   return name.startsWith('_target.');
 }
 
+/** Whether a secret belongs to a project. Users see no other. */
+export function isOfProject(name: string): boolean {
+  return !isTargetSecret(name) && !isCarriedName(name);
+}
+
 /** A secret. Only its newest version is kept. */
 export const secretSchema = z.strictObject({
   kind: z.literal('secret'),
-  name: z.union([vmNameSchema, targetSecretNameSchema]),
+  name: z.union([vmNameSchema, targetSecretNameSchema, carriedNameSchema]),
   version: z.int().min(1),
   createdAtMs: z.number(),
   /** When this version was set. */

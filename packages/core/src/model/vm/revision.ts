@@ -24,7 +24,7 @@ export type EvaluatedTap = z.infer<typeof evaluatedTapSchema>;
 /** Maximum number of static addresses that are recorded for a guest. */
 export const STATIC_ADDRESSES_MAX = 4;
 /** Maximum number of credentials, and of interfaces on a link of the host, that are recorded for a guest. */
-export const HOST_NEEDS_MAX = 8;
+export const HOST_NEEDS_MAX = 32;
 /** A file of the host in `microvm.credentialFiles`. */
 export const credentialSchema = z.strictObject({ name: z.string().max(64), path: z.string().max(255) });
 /** An interface of a guest that needs the host's interface or bridge `link`. */

@@ -17,6 +17,7 @@ import {
 } from '../network/vm-address.ts';
 import { decisionSchema } from '../placement/decision.ts';
 import { placementSchema } from '../placement/placement.ts';
+import { carriedSchema } from '../secret/carried.ts';
 import { vmSecretsSchema } from '../secret/secret.ts';
 import { since } from '../since.ts';
 import { standbyHostsSchema } from '../standby/standby.ts';
@@ -101,6 +102,8 @@ export const vmSpecSchema = z
      * With user networking also the host's loopback, and all networks of VMs.
      */
     hostAccess: since(9, 'refuse', z.literal(true).optional()),
+    /** Has n3x take the guest's credential files and shares of secrets to its other hosts; see `carried.ts`. */
+    carrySecrets: since(9, 'refuse', z.literal(true).optional()),
     /** Paths that have the same data on all hosts. Images and shares below them do not keep the VM on its host. */
     sharedStorage: z.array(placePathSchema).min(1).max(PLACES_MAX).optional(),
     /**
@@ -411,6 +414,8 @@ export const vmSchema = z.strictObject({
   replication: replicationSchema.optional(),
   /** The hosts that hold its runner for a failover; absent when there are none. */
   standbyHosts: standbyHostsSchema.optional(),
+  /** With `carrySecrets`: which of its host's files the cluster has a sealed copy of. */
+  carried: carriedSchema.optional(),
   /** The state of its backups. Absent until a backup was tried. */
   backups: vmBackupsSchema.optional(),
   /** The backup that it was created from, or last restored from. */

@@ -40,6 +40,11 @@ function isGuestFolder(path: string, mountPoint: string, vm: string): boolean {
   return STATE.test(mountPoint) || hasName(path.slice(0, path.lastIndexOf('/')));
 }
 
+/** Whether a place is a share of a host's secrets, writable or not. One in the VM's directory is the guest's data. */
+export function isSecretShare(place: DataPlace): boolean {
+  return place.type === 'share' && !isInVmDirectory(place) && roleOf(place, '') === 'secrets';
+}
+
 function roleOf(place: DataPlace, vm: string): DataPlace['role'] {
   const { type, path, mountPoint = '' } = place;
   if (type === 'share') {

@@ -12,6 +12,8 @@ export const WARNING_CODES = {
   WorkRefused: 'warning',
   JoinRefused: 'warning',
   SecretNotDelivered: 'warning',
+  SecretsNotCarried: 'warning',
+  CarriedSecretsExposed: 'warning',
   DrainStuck: 'warning',
   DrainExpired: 'warning',
   FenceFailing: 'warning',

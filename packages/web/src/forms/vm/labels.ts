@@ -53,6 +53,7 @@ const FLAG_TEXTS: Readonly<Record<string, readonly [label: string, hint?: string
   switch: ['Update without a reboot'],
   priority: ['Priority'],
   sharedStorage: ['Paths that all hosts share'],
+  carrySecrets: ['Its secrets follow it to other hosts'],
   backupExclude: ['Places that backups may lack'],
   reserve: ['Keep its vCPUs and memory while it is stopped'],
   hostAccess: ['It may use the network as its host'],

@@ -7,6 +7,7 @@
 
 import type { Readable, Writable } from 'node:stream';
 import type { TailOptions } from '../../../base/log-file.ts';
+import type { GuestCopy } from '../../../secrets/guest-copies.ts';
 import type { FreezableRun } from '../../fence/fence-directory.ts';
 import type { Marker, Run, StartCause } from '../../microvm/marker.ts';
 import type { Answer } from '../probes/probe.ts';
@@ -18,6 +19,9 @@ export type UnitRules = Pick<StartCause, 'fenced' | 'notified' | 'stopSeconds'> 
   /** Time in ms for which the VM may keep running after the lease's deadline. */
   readonly graceMs?: number;
 };
+
+/** The copies of secrets that each process of a VM must find at the paths of their sources. */
+export type ShownCopies = Readonly<Record<'hypervisor' | 'virtiofsd', readonly GuestCopy[]>>;
 
 /** The two kinds of supervisors. */
 export type SupervisorKind = 'direct' | 'systemd';
@@ -61,6 +65,8 @@ export interface Supervisor {
    * process may have started under other rules.
    */
   keepFenced(name: string, marker: Marker, rules: UnitRules, isChanging?: boolean): Promise<boolean>;
+  /** Sets the copies for the next start. Resolves with whether they were others before. Absent without mount namespaces. */
+  showCopies?(name: string, copies: ShownCopies): Promise<boolean>;
   /** Removes the host's settings for a VM that is being removed. */
   forget(name: string): Promise<void>;
   /** The console output since the current start. Only the end of it when it is long. */

@@ -33,8 +33,8 @@ import { forgetKilled, noteKilled } from './killed-file.ts';
 import { NotifyingRunners } from './notifying-runners.ts';
 import { type Exit, recordRunEnd } from './run-end.ts';
 import { killReason, requestShutdown, stopIgnored } from './shutdown-request.ts';
-import { freezableRun, type RunningProcess, type Supervisor, type UnitRules } from './supervisor.ts';
-import { changeUnit, restoreUnit, setWanted } from './unit-drop-in.ts';
+import { freezableRun, type RunningProcess, type ShownCopies, type Supervisor, type UnitRules } from './supervisor.ts';
+import { changeCopies, changeUnit, restoreUnit, setWanted } from './unit-drop-in.ts';
 import { exitOf, hasStopped, parseUnit, UNIT_PROPERTIES, type UnitState } from './unit-state.ts';
 
 const CALL_TIMEOUT_MS = 30_000;
@@ -334,7 +334,24 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   async forget(name: string): Promise<void> {
-    if (await restoreUnit(this.#runtimeUnits, unitOf(name))) await this.#systemctl(['daemon-reload']);
+    const hadCopies = await changeCopies(this.#runtimeUnits, unitOf(name), { hypervisor: [], virtiofsd: [] });
+    if ((await restoreUnit(this.#runtimeUnits, unitOf(name))) || hadCopies) await this.#systemctl(['daemon-reload']);
+  }
+
+  async showCopies(name: string, { hypervisor, virtiofsd }: ShownCopies): Promise<boolean> {
+    const hasCopies = hypervisor.length + virtiofsd.length > 0;
+    const linesOf = async (copies: ShownCopies['hypervisor']) =>
+      copies.length === 0
+        ? []
+        : await (await import('./unit-copies.ts')).copyLines(copies, this.#layout.directory(name));
+    const lines = { hypervisor: await linesOf(hypervisor), virtiofsd: await linesOf(virtiofsd) };
+    const isChanged = await changeCopies(this.#runtimeUnits, unitOf(name), lines);
+    // An earlier n3xd may have ended between the write and the reload.
+    if (!isChanged && !hasCopies) return false;
+    const { code, stderr, spawnError } = await this.#systemctl(['daemon-reload']);
+    // Without the reload, the guest would get this host's own files. A stop does not depend on it.
+    if (code !== 0 && hasCopies) throw new Error(`systemctl daemon-reload: ${spawnError ?? stderr.trim()}`);
+    return isChanged;
   }
 
   /** Installs n3x's drop-in, which keeps systemd from restarting the VM. Ends the run and throws if that fails. */

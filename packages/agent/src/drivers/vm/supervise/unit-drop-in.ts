@@ -12,6 +12,8 @@ import { isMissing, readIfThere, unlessMissing } from '../../../base/files.ts';
 import { inlineScript } from '../../../base/inline-script.ts';
 
 const FILE = '50-n3x.conf';
+/** Has the mounts of copies of secrets. It comes after the drop-ins of NixOS, whose `LoadCredential=` it replaces. */
+const COPIES_FILE = 'zz-n3x-secrets.conf';
 /** Exists while n3xd wants the unit to run. `nix/deploy-units.nix` checks for it, and systemd reads only files that end in `.conf`. */
 const WANTED_FILE = 'n3x-wants-it';
 const NO_RESTART_TEXT = '# Written by n3xd, which decides whether to restart this VM.\n[Service]\nRestart=no\n';
@@ -97,8 +99,27 @@ export async function changeUnit(units: string, unit: string, start: UnitStart):
   return (await writeDropIn(units, setBootedUnitOf(unit), setBootedText(start))) || isChanged;
 }
 
-async function writeDropIn(units: string, unit: string, text: string): Promise<boolean> {
-  const path = join(dropInDirectory(units, unit), FILE);
+/** Writes or removes the drop-ins with the lines of `unit-copies.ts`. Returns whether one has changed. */
+export async function changeCopies(
+  units: string,
+  unit: string,
+  { hypervisor, virtiofsd }: Readonly<Record<'hypervisor' | 'virtiofsd', readonly string[]>>,
+): Promise<boolean> {
+  const change = (one: string, lines: readonly string[]) =>
+    lines.length === 0
+      ? removeDropIn(units, one, COPIES_FILE)
+      : writeDropIn(
+          units,
+          one,
+          ['# Written by n3xd, for the secrets of this VM.', '[Service]', ...lines, ''].join('\n'),
+          COPIES_FILE,
+        );
+  const isChanged = await change(unit, hypervisor);
+  return (await change(unit.replace('microvm@', 'microvm-virtiofsd@'), virtiofsd)) || isChanged;
+}
+
+async function writeDropIn(units: string, unit: string, text: string, file = FILE): Promise<boolean> {
+  const path = join(dropInDirectory(units, unit), file);
   if ((await readIfThere(path)) === text) return false;
   await mkdir(dropInDirectory(units, unit), { recursive: true });
   await writeFileAtomically(path, text, 0o644);
@@ -120,10 +141,10 @@ export async function restoreUnit(units: string, unit: string): Promise<boolean>
   return (await removeDropIn(units, unit)) || wasThere;
 }
 
-async function removeDropIn(units: string, unit: string): Promise<boolean> {
+async function removeDropIn(units: string, unit: string, file = FILE): Promise<boolean> {
   const directory = dropInDirectory(units, unit);
   try {
-    await rm(join(directory, FILE));
+    await rm(join(directory, file));
   } catch (error) {
     if (isMissing(error)) return false;
     throw error;

@@ -96,3 +96,8 @@ export function checkHostAccess(hostAccess: true | undefined): string[] {
 export function checkPriority(priority = 0): string[] {
   return priority > 0 ? ['Its priority lets it preempt the VMs of other projects'] : [];
 }
+
+/** n3xd reads the files as root, and other hosts get them. */
+export function checkCarrySecrets(carrySecrets: true | undefined): string[] {
+  return carrySecrets === true ? ['With --carry-secrets, files of its host are copied to other hosts'] : [];
+}

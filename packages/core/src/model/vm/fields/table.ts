@@ -14,6 +14,7 @@ import { lostForward, lostItem, lostNetwork } from './access.ts';
 import { clonedForwards, clonedInterfaces, clonedLabels, clonedVolumes, leftOutAs } from './clones.ts';
 import { type Change, fieldsOf, type Rows, type SpecObstacle, type VmField } from './field.ts';
 import {
+  checkCarrySecrets,
   checkForwards,
   checkHostAccess,
   checkInput,
@@ -158,6 +159,7 @@ const SPEC_ROWS: Rows<VmSpec, Exclude<keyof VmSpec, 'source' | 'placement'>> = {
   switch: POLICY,
   priority: { ...POLICY, privileged: checkPriority },
   hostAccess: { ...POLICY, keepsAccess: (earlier) => earlier === true, privileged: checkHostAccess },
+  carrySecrets: { ...POLICY, privileged: checkCarrySecrets },
   reserve: POLICY,
   disposable: POLICY,
   backupExclude: POLICY,
