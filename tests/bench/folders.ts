@@ -15,7 +15,6 @@ import type { Figure } from './figure.ts';
 import { sshPipe } from './ssh-pipe.ts';
 import { median, round } from './statistics.ts';
 
-const ROUNDS = 3;
 const FOLDER = { uid: 'v1-2', name: 'files', pool: 'default', sizeMib: 1, fsType: 'folder', writer: 0 } as const;
 
 /** Perl programs that get the number of files, and a seed. */
@@ -68,14 +67,16 @@ async function measure({ type, files = 0, mib = 0 }: Case): Promise<Figure[]> {
   const pair = stack.use(await copyPair(hosts.paths[0]));
   const { signal } = new AbortController();
   const volumes = [FOLDER, ...hosts.both];
+  const laterRounds = files > 100_000 ? 1 : 3;
   const pauses: number[] = [];
+  const takes: number[] = [];
   let last = 0;
 
   /** Takes the next snapshot, has it read, and drops the one before. */
   const withSnapshot = async (read: (id: string, base: string) => Promise<unknown>): Promise<void> => {
     const base = `s${last}`;
     const id = `s${++last}`;
-    await source.must({ type: 'take', id, vm: 'guest', volumes, mayStayView: true });
+    takes.push(await seconds(() => source.must({ type: 'take', id, vm: 'guest', volumes, mayStayView: true })));
     pauses.push((await source.observed(id))?.moment?.pausedMs ?? 0);
     await read(id, base);
     await source.must({ type: 'release', id });
@@ -134,7 +135,7 @@ async function measure({ type, files = 0, mib = 0 }: Case): Promise<Figure[]> {
   /** The first round of each copies everything. The second one still lays out its trees. */
   const compare = async (name: string, aim: string, ours: () => Promise<unknown>, theirs: () => Promise<unknown>) => {
     const times: [number, number][] = [];
-    for (let at = 0; at < 2 + ROUNDS; at++) {
+    for (let at = 0; at < 2 + laterRounds; at++) {
       await perl(files > 0 ? MANY.change : CHANGE_IN_PLACES, last);
       // Files that have changed within the last two seconds are copied twice.
       await sh('sync -f "$1"; sleep 2', folder);
@@ -160,6 +161,8 @@ async function measure({ type, files = 0, mib = 0 }: Case): Promise<Figure[]> {
   return [
     ...figures,
     { name: `${what}: pause`, value: Math.round(median(pauses)), unit: 'ms', ...aim },
+    { name: `${what}: first snapshot, time`, value: round(takes[0] ?? 0, 2), unit: 's' },
+    { name: `${what}: later snapshot, time`, value: round(median(takes), 2), unit: 's' },
     { name: `${what}: peak memory`, value: peak, unit: 'MiB' },
   ];
 }

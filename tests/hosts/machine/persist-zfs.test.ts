@@ -19,7 +19,7 @@ ConditionPathExists=/etc/zfs/made
 Type=oneshot
 RemainAfterExit=yes
 Environment=PATH=/run/current-system/sw/bin:/usr/sbin:/usr/bin
-ExecStart=/bin/sh -ec '${LOAD_MODULES.zfs}; zpool import -d /dev/vdb1 tank'
+ExecStart=/bin/sh -ec '${LOAD_MODULES.zfs}; zpool list tank || zpool import -d /dev/vdb1 tank'
 `,
   'n3xd.service.d/zfs.conf': '[Unit]\nRequires=lab-zfs.service\nAfter=lab-zfs.service\n',
 });

@@ -9,6 +9,8 @@ import { pidOn } from '../wiki.ts';
 import { advanceOn, createPersistMicrovm, IMAGE, MOUNT_POINT, type Records, recordsOn, SHARE } from './guest.ts';
 
 const SIDE_STEPS = /boots in a test|a mount point/;
+/** The longest time limit that the API takes. */
+const REQUEST_MS_MAX = 600_000;
 const FOREIGN = 'not-from-n3x';
 /** What `vm show` says about a folder, by the type of its file system. */
 const WAYS: Readonly<Record<string, RegExp>> = { btrfs: /a btrfs snapshot/, zfs: /a ZFS snapshot/ };
@@ -118,7 +120,7 @@ class Scene {
     t.notMatch(await this.sh(host, `ls -A ${SHARE}`), FOREIGN, 'the guest does not get the foreign file');
     const { setAside = [] } = await host.ask<{ setAside?: { what: string; path: string }[] }>(
       `/v1/hosts/${host.name}/orphans`,
-      this.stage.limitMs,
+      Math.min(this.stage.limitMs, REQUEST_MS_MAX),
     );
     const listed = await this.stage.ctl(`host orphans ${host.name}`);
     const kept: string[] = [];
