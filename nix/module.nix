@@ -64,7 +64,8 @@ let
 
   # Opens ports on one interface of `hostNetwork`, or on all if it has no such interface.
   names = if cfg.hostNetwork == null then { } else (import ./host-network cfg.hostNetwork).names or { };
-  savedTables = "${dirOf (cfg.settings.api.socket or "/run/n3x/n3xd.sock")}/tables";
+  runDirectory = dirOf (cfg.settings.api.socket or "/run/n3x/n3xd.sock");
+  savedTables = "${runDirectory}/tables";
   hasFirewalld = config.services.firewalld.enable or false;
   openOn = role: ports: {
     networking.firewall = mkIf cfg.openFirewall (mkMerge [
@@ -407,6 +408,18 @@ in
         serviceConfig.IOWeight = mkSuggestion 20;
       };
 
+      # For the copies of guests' secrets. sops-nix and agenix keep theirs out of the swap too.
+      systemd.mounts = [
+        {
+          what = "ramfs";
+          type = "ramfs";
+          where = "${runDirectory}/guest-secrets";
+          options = "mode=0700,nosuid,nodev";
+          before = [ "n3xd.service" ];
+          wantedBy = [ "n3xd.service" ];
+        }
+      ];
+
       # Passes the minimums of n3xd and of the fencing watchdog on.
       systemd.slices.system.sliceConfig.MemoryMin = mkSuggestion "320M";
 
@@ -444,7 +457,8 @@ in
       networking.networkmanager.unmanaged = [ "interface-name:n3-*" "interface-name:n3shape-*" ];
     }
 
-    # Guests ask their host for names and addresses. n3xd marks the packets for ports of the cluster's address.
+    # Guests ask their host for names and addresses. n3xd marks the packets for ports of the cluster's address,
+    # and those of carried networks.
     (mkIf config.networking.nftables.enable {
       networking.firewall.extraInputRules = ''
         iifname "n3-br*" meta l4proto { tcp, udp } th dport 53 accept

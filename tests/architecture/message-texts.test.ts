@@ -30,6 +30,7 @@ const FOREIGN: Readonly<Record<string, readonly string[]>> = {
     'network/shaping.ts',
     'network-driver.ts',
     'other-firewalls.ts',
+    'host-nat.ts',
     'name-server.ts',
     'guest-port.ts',
   ],

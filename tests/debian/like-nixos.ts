@@ -7,7 +7,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { withAgent } from '@n3x/agent/drivers/guest-agent/port';
 import type { VmView } from '@n3x/core/api/schemas';
-import { nixValue } from '@n3x/core/guest/nix-text';
+import { nixValue } from '@n3x/core/base/nix-text';
 import { run } from '../hosts/run-command.ts';
 import { debianImage } from './image.ts';
 

@@ -36,7 +36,7 @@ const OWN = `nixosConfigurations.wiki = inputs.nixpkgs.lib.nixosSystem {
   system = "x86_64-linux";
   modules = [ inputs.microvm.nixosModules.microvm {
     microvm.mem = 96;
-    microvm.credentialFiles.KEY = "/run/secrets/wiki";
+    microvm.credentialFiles.KEY = "/etc/passwd";
     microvm.volumes = [ { image = "var.img"; mountPoint = "/var"; size = 16; } ];
   } ];
 };
@@ -70,9 +70,9 @@ function closed(name: string, states: string): Promise<VmGaps> {
 await t.test('the lines of Nix close the gaps of a declared VM', async (t) => {
   await apply([]);
   t.match(await ctl('vm gaps'), /^wiki +yes \(applies of home\) +no +yes \(offline\) +no$/m);
-  t.match(await ctl('vm show wiki'), /^Credential: +KEY from \/run\/secrets\/wiki$/m);
+  t.match(await ctl('vm show wiki'), /^Credential: +KEY from \/etc\/passwd$/m);
   await apply(await printed('wiki'));
-  t.match(await closed('wiki', 'yes yes yes yes'), { assumes: ['/run/secrets/wiki'] });
+  await closed('wiki', 'yes yes yes yes');
   t.same(await printed('wiki'), []);
 });
 

@@ -131,14 +131,14 @@ await t.test('a set gets another image, and another failover with its old disk',
   await ok(host, 'vm delete other safe --yes --wait');
 });
 
-await t.test('the VMs of a network get another subnet, or the same one with other settings', async (t) => {
-  await ok(host, 'network create lan --ipv4 10.7.0.0/24');
+await t.test('the VMs of a network get another subnet, or another MTU', async (t) => {
+  await ok(host, 'network create lan --ipv4 10.7.0.0/24 --vxlan auto');
   await ok(host, `vm create app ${FIRST} --net lan --no-start`);
   const { uid } = (await volumeOf('app', 'root')) ?? {};
   const address = async () => (await host.vm('app')).allocation.addresses?.[0];
-  const same = { SPARE: 'spare', SUBNET: '10.99.0.0/24', ADDRESS: '10.7.0.5' };
-  await follow('network set lan --gateway external', { ...same, VM: 'app', '...': '--ipv4 10.7.0.0/24 --vxlan auto' });
-  t.has(await address(), { network: 'lan', mtu: 1430 });
+  await ok(host, 'network set lan --mtu 1300');
+  await ok(host, 'vm update app --rebuild');
+  t.has(await address(), { network: 'lan', mtu: 1300 });
   await follow('network set lan --ipv4 10.8.0.0/24', { VM: 'app', NEW: 'wide', '...': '--ipv4 10.8.0.0/24' });
   t.match((await address())?.ipv4?.address, /^10\.8\./);
   t.equal((await volumeOf('app', 'root'))?.uid, uid);

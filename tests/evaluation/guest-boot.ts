@@ -6,7 +6,12 @@ import { KEYS_PREFIX } from '@n3x/core/guest/login';
 import { testGuest } from '@n3x/core/guest/test-guests';
 import type { Item } from './item.ts';
 
-const SOURCES = ['packages/core/src/guest/', 'nix/guest-secrets.nix', 'tests/evaluation/guest-boot.ts'];
+const SOURCES = [
+  'packages/core/src/guest/',
+  'packages/core/src/base/nix-text.ts',
+  'nix/guest-secrets.nix',
+  'tests/evaluation/guest-boot.ts',
+];
 const LOGIN = { sshKeys: [`ssh-ed25519 ${'A'.repeat(68)}`] };
 
 /** Two systems with secrets. */

@@ -9,6 +9,7 @@ import { layOut } from './runners.ts';
 
 const SOURCES = [
   'packages/core/src/guest/',
+  'packages/core/src/base/nix-text.ts',
   'nix/guest-switch.nix',
   'packages/agent/src/drivers/microvm/runner.ts',
   'tests/evaluation/guest-switch.ts',

@@ -22,7 +22,7 @@ import { type Item, type Nix, SYSTEMS } from './item.ts';
 import { nixString } from './nix.ts';
 import { commandOf, descriptorsOf, ipCallsOf, layOut } from './runners.ts';
 
-const SOURCES = ['packages/core/src/guest/', 'tests/evaluation/guests.ts'];
+const SOURCES = ['packages/core/src/guest/', 'packages/core/src/base/nix-text.ts', 'tests/evaluation/guests.ts'];
 const KEY = `ssh-ed25519 ${'A'.repeat(68)}`;
 const SCRIPTED_INITRD = {
   pattern: /scripted initrd/i,

@@ -66,7 +66,7 @@ export function k3sItems(): Item[] {
   const guests = ROLES.map(
     (role): Item => ({
       name: `k3s/guest/${role}`,
-      sources: ['packages/core/src/guest/', ...SHARED],
+      sources: ['packages/core/src/guest/', 'packages/core/src/base/nix-text.ts', ...SHARED],
       run: async (nix) => {
         const volumes = [{ name: 'root', sizeMib: 1024, mountPoint: '/' }];
         const guest = testGuest(

@@ -69,7 +69,11 @@ async function refusals(nix: Nix): Promise<void> {
 export function webItems(): Item[] {
   const sources = ['flake.nix', MODULE, 'tests/evaluation/web.ts'];
   return [
-    { name: 'web/flags', sources: [...sources, 'packages/core/src/guest/'], run: fromFlags },
+    {
+      name: 'web/flags',
+      sources: [...sources, 'packages/core/src/guest/', 'packages/core/src/base/nix-text.ts'],
+      run: fromFlags,
+    },
     { name: 'web/refusals', sources, run: refusals },
   ];
 }

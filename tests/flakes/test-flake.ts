@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { nixString } from '@n3x/core/guest/nix-text';
+import { nixString } from '@n3x/core/base/nix-text';
 
 /** The stand-in for nixpkgs and microvm.nix. */
 export const TINY_GUEST = `path:${join(import.meta.dirname, '../../examples/tiny-guest')}`;

@@ -7,7 +7,7 @@ import t from 'tap';
 import { holds } from './holds.ts';
 
 t.test('hosts have only the secrets that they need, and lose none when keys change', async (t) => {
-  holds(t, 'secrets', ['default', 'flaky', 'lossy'], { wrapsForAgents: 3, keysDropped: 10, filesWritten: 10, copiesWritten: 3 });
+  holds(t, 'secrets', ['default', 'flaky', 'lossy'], { wrapsForAgents: 3, keysDropped: 10, filesWritten: 10 });
 });
 
 t.test('secrets outlive hosts that leave or lose their data', async (t) => {
@@ -19,4 +19,8 @@ t.test('a VM with a secret fails over to an agent, and runs there', async (t) =>
   const result = simulate({ ...options, faults: parseSchedule('at 10s power n2 for 40s\nat 10s power n4 for 40s') });
   t.equal(result.verdict, 'passed', describeResult(options, result, 0));
   t.ok(result.counts['failoversToAgents'], `failoversToAgents: ${result.counts['failoversToAgents']}`);
+});
+
+t.test("a host's files reach only the hosts of their VM, and only while it asks for that", async (t) => {
+  holds(t, 'carried-secrets', ['default', 'flaky', 'crashing'], { wrapsForAgents: 3, copiesWritten: 5 });
 });

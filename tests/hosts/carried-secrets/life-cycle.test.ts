@@ -17,7 +17,9 @@ const n2 = lab.host('n2');
 const n3 = lab.host('n3');
 for (const host of lab.hosts) {
   await giveFlake(host);
-  await host.write({ [`.${FLAKE}/tiny/guest-init.sh`]: readFileSync(join(import.meta.dirname, 'guest-init.sh'), 'utf8') });
+  await host.write({
+    [`.${FLAKE}/tiny/guest-init.sh`]: readFileSync(join(import.meta.dirname, 'guest-init.sh'), 'utf8'),
+  });
   await sh(host, `sed -i 's/for wanted in /&qemu_fw_cfg /' ${FLAKE}/tiny/microvm-run.sh`);
 }
 await lab.form();
@@ -29,7 +31,13 @@ function guest(source: string, isWritable: boolean, credentialFiles: Record<stri
     `name=opt/io.systemd.credentials/${name},file=${path}`,
   ]);
   const shares = [{ proto: 'virtiofs', tag: 'secrets', source, mountPoint: '/etc/secrets', readOnly: !isWritable }];
-  return { volumes: [], shares, credentialFiles, qemu: { extraArgs }, ...(isWritable && { kernelParams: ['wiki.writes'] }) };
+  return {
+    volumes: [],
+    shares,
+    credentialFiles,
+    qemu: { extraArgs },
+    ...(isWritable && { kernelParams: ['wiki.writes'] }),
+  };
 }
 
 const CREDENTIALS = { a: '/run/agenix/key', b: '/run/credentials/microvm@wiki.service/token', c: '/keys/wiki' };
@@ -40,7 +48,9 @@ const configuration = (version: number): Deployed => ({
     dns: { version: 1, microvm: guest('/etc/secrets/dns', true) },
     plain: { version: 1, microvm: guest('/run/secrets', false) },
   },
-  collection: { vms: { wiki: { carrySecrets: true, failover: 'restart' }, dns: { carrySecrets: true, failover: 'off' } } },
+  collection: {
+    vms: { wiki: { carrySecrets: true, failover: 'off' }, dns: { carrySecrets: true, failover: 'off' } },
+  },
 });
 
 /** Installs files as sops-nix and agenix do: in a new generation, to which a link turns before the old one is deleted. */
@@ -54,8 +64,16 @@ function newGeneration(host: Host, link: string, script: string): Promise<string
 }
 
 async function giveSecrets(value: string, more = ''): Promise<void> {
-  await newGeneration(n1, '/run/secrets', `mkdir wiki; printf ${value} >wiki/db; chown 71:72 wiki/db; chmod 440 wiki/db; ${more}`);
-  await newGeneration(n1, '/run/agenix', `printf A${value} >key; chown root:kvm key; chmod 440 key; printf B${value} >token; chmod 400 token`);
+  await newGeneration(
+    n1,
+    '/run/secrets',
+    `mkdir wiki; printf ${value} >wiki/db; chown 71:72 wiki/db; chmod 440 wiki/db; ${more}`,
+  );
+  await newGeneration(
+    n1,
+    '/run/agenix',
+    `printf A${value} >key; chown root:kvm key; chmod 440 key; printf B${value} >token; chmod 400 token`,
+  );
 }
 
 /** Waits until the guest that runs on a host says that it has exactly this. */
@@ -65,7 +83,10 @@ async function says(host: Host, name: string, wanted: string): Promise<void> {
     last = [...(await consoleOn(host, name)).matchAll(/guest has: (.*);/g)].at(-1)?.[1];
     return last === wanted;
   }).catch(async (cause: unknown) => {
-    const log = await sh(host, `n3xctl vm show ${name}; journalctl -n 30 -u 'microvm*@${name}' -u n3xd; tail -n 20 /var/lib/microvms/${name}/console.log`);
+    const log = await sh(
+      host,
+      `n3xctl vm show ${name}; journalctl -n 30 -u 'microvm*@${name}'; tail -n 20 /var/lib/microvms/${name}/console.log`,
+    );
     throw new Error(`${name} has ${last}\n${log}`, { cause });
   });
 }
@@ -78,13 +99,21 @@ const copiesOn = (host: Host) => sh(host, 'ls /run/n3x/guest-secrets 2>/dev/null
 
 async function switchTo(deployed: Deployed): Promise<void> {
   const { code, stderr } = await deploy(lab, n1, deployed);
-  if (code !== 0) throw new Error(`${stderr}\n${await sh(n1, 'journalctl -o cat -n 40 -t n3x-deploy -t n3xd -t microvm@wiki')}`);
+  if (code !== 0)
+    throw new Error(`${stderr}\n${await sh(n1, 'journalctl -o cat -n 40 -t n3x-deploy -t microvm@wiki')}`);
 }
 
 await t.test('a switch of the host leaves no guest with an empty share, also after a restart of n3xd', async (t) => {
   await giveSecrets('one');
-  await n1.write({ 'run/systemd/system/microvm@wiki.service.d/overrides-2.conf': '[Service]\nLoadCredential=token:/run/agenix/token\n' });
-  await sh(n1, 'mkdir -p /keys /etc/secrets/dns; printf C >/keys/wiki; printf tsig >/etc/secrets/dns/key; chmod 600 /etc/secrets/dns/key');
+  const dropIns = '/run/systemd/system/microvm@wiki.service.d';
+  await sh(
+    n1,
+    `mkdir ${dropIns}; printf '[Service]\\nLoadCredential=token:/run/agenix/token\\n' >${dropIns}/token.conf`,
+  );
+  await sh(
+    n1,
+    'mkdir -p /keys /etc/secrets/dns; printf C >/keys/wiki; printf tsig >/etc/secrets/dns/key; chmod 600 /etc/secrets/dns/key',
+  );
   await switchTo(configuration(1));
   await wikiHas(n1, 'one', 'one');
   await says(n1, 'plain', 'wiki/db=one:71:72:440 credentials= write=none');
@@ -108,7 +137,9 @@ await t.test('a writable share moves, and refuses the writes that would be lost'
   await ctl(n1, 'vm migrate dns --to n2 --wait');
   await says(n2, 'dns', has('x', 'refused'));
   t.equal((await n2.run(['test', '-e', '/etc/secrets'])).code, 1);
-  t.match(await n1.ctl(['vm', 'update', 'dns', '--no-carry-secrets']), { stderr: /loses \/etc\/secrets\/dns at its next start/ });
+  t.match(await n1.ctl(['vm', 'update', 'dns', '--no-carry-secrets']), {
+    stderr: /loses \/etc\/secrets\/dns at its next start/,
+  });
   await ctl(n1, 'vm migrate dns --to n1 --wait');
   await says(n1, 'dns', has('xx', 'done'));
   t.equal(await copiesOn(n2), '');
@@ -122,7 +153,10 @@ await t.test('a moved guest has its secrets, and its new host keeps its own', as
   await newGeneration(n2, '/run/agenix', 'printf own >key');
   await ctl(n1, 'vm migrate wiki --to n2 --wait');
   await wikiHas(n2, 'three', 'three');
-  t.equal(await sh(n2, 'ls /run/secrets/ /run/agenix/; cat /run/agenix/key; ls /keys 2>/dev/null || :'), '/run/agenix/:\nkey\n\n/run/secrets/:\nvpn\nown');
+  t.equal(
+    await sh(n2, 'ls /run/secrets/ /run/agenix/; cat /run/agenix/key; ls /keys 2>/dev/null || :'),
+    '/run/agenix/:\nkey\n\n/run/secrets/:\nvpn\nown',
+  );
   await newGeneration(n2, '/run/secrets', 'printf own >vpn');
   await newGeneration(n2, '/run/agenix', 'printf own >other');
   await giveSecrets('four');
@@ -132,13 +166,16 @@ await t.test('a moved guest has its secrets, and its new host keeps its own', as
 await t.test('a source that is too large has one line, and keeps its last copy', async (t) => {
   await giveSecrets('five', 'head -c 100000 /dev/urandom >wiki/large');
   await until('the warning', STEP_MS, async () => (await warnings()).includes('SecretsNotCarried'));
-  t.match(await warnings(), /n1 cannot carry its secrets: \/run\/secrets\/wiki does not fit into the 64 KiB .*Its last copy stays/);
+  t.match(
+    await warnings(),
+    /n1 cannot carry its secrets: \/run\/secrets\/wiki does not fit into the 64 KiB .*Its last copy stays/,
+  );
   await wikiHas(n2, 'four', 'three');
 });
 
 await t.test('a deploy restarts the guest with the new secrets', async (t) => {
   await giveSecrets('six');
-  await switchTo({ ...configuration(2), collection: { vms: { wiki: { carrySecrets: true, failover: 'restart' } } } });
+  await switchTo({ ...configuration(2), collection: { vms: { wiki: { carrySecrets: true, failover: 'off' } } } });
   await wikiHas(n2, 'six', 'six');
   t.notMatch(await warnings(), 'SecretsNotCarried');
 });
@@ -147,6 +184,7 @@ await t.test('it fails over from its own host to one without any secrets, which 
   await ctl(n1, 'vm migrate wiki --to n1 --wait');
   await wikiHas(n1, 'six', 'six');
   await ctl(n1, 'host cordon n2');
+  await ctl(n1, 'vm update wiki --failover restart --wait');
   await until('n3 is ready for it', STEP_MS, async () => /ready on .*n3/.test(await ctl(n1, 'vm show wiki')));
   await n1.crash();
   await wikiHas(n3, 'six', 'six');
@@ -154,7 +192,10 @@ await t.test('it fails over from its own host to one without any secrets, which 
   await n3.crash();
   await n3.boot();
   await wikiHas(n3, 'six', 'six');
-  t.equal(await sh(n3, 'stat -f -c %T /run/n3x/guest-secrets/wiki; stat -c %a /run/n3x/guest-secrets/wiki'), 'tmpfs\n700\n');
+  t.equal(
+    await sh(n3, 'stat -f -c %T /run/n3x/guest-secrets/wiki; stat -c %a /run/n3x/guest-secrets/wiki'),
+    'tmpfs\n700\n',
+  );
   await ctl(n3, 'vm delete wiki --yes --wait');
   t.equal(await copiesOn(n3), '');
 });

@@ -11,5 +11,11 @@ t.teardown(() => lab.destroy());
 const host = lab.host('n1');
 await host.daemon('stop');
 const trial = `${PACKAGE}/lib/n3x/tests/hosts/networks/vpn.test.ts`;
-const [command, ...args] = await host.enter(['env', 'N3X_WIREGUARD=yes', `${PACKAGE}/lib/node`, '--no-warnings', trial]);
+const [command, ...args] = await host.enter([
+  'env',
+  'N3X_WIREGUARD=yes',
+  `${PACKAGE}/lib/node`,
+  '--no-warnings',
+  trial,
+]);
 await t.spawn(command, args, { timeout: LIMIT_MS }, 'in a machine');

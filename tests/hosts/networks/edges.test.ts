@@ -77,7 +77,10 @@ await inOwnNetwork(t, import.meta.url, async (t) => {
     await client.ip('address add 2001:db8::50/64 dev eth0 nodad');
     await client.serve(80, 'outside');
     t.match(await failureOf(web, '2001:db8::50'), /refused/);
-    t.match((await web.run('socat', '-t10', 'SYSTEM:echo x; cat', 'UDP6:[2001:db8::50]:53')).stderr, /Permission denied/);
+    t.match(
+      (await web.run('socat', '-t10', 'SYSTEM:echo x; cat', 'UDP6:[2001:db8::50]:53')).stderr,
+      /Permission denied/,
+    );
     await soon('the host itself answers', () => web.reaches('2001:db8::1'));
     await client.ip('route add fd07::/16 via 2001:db8::1');
     await one.must('sysctl', 'net.ipv6.conf.all.forwarding=1');

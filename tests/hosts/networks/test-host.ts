@@ -250,7 +250,12 @@ export async function switched(...args: string[]): Promise<void> {
 }
 
 /** Runs the test file at `url` again in a separate network with a switch, and there runs `body`. */
-export async function inOwnNetwork(t: Test, url: string, body: (t: Test) => Promise<void>, timeout = 590_000): Promise<void> {
+export async function inOwnNetwork(
+  t: Test,
+  url: string,
+  body: (t: Test) => Promise<void>,
+  timeout = 590_000,
+): Promise<void> {
   t.setTimeout(timeout);
   if (process.argv.includes(INSIDE)) {
     await switched('link', 'add', 'switch', 'type', 'bridge');

@@ -68,7 +68,8 @@ class Sites {
 
   async #addWireGuard(): Promise<void> {
     const keys = IDS.map(() => generateKeyPairSync('x25519').privateKey.export({ format: 'jwk' }));
-    const key = (id: number, part: 'd' | 'x') => Buffer.from(keys[id - 1]?.[part] ?? '', 'base64url').toString('base64');
+    const key = (id: number, part: 'd' | 'x') =>
+      Buffer.from(keys[id - 1]?.[part] ?? '', 'base64url').toString('base64');
     for (const id of IDS) {
       const peers = IDS.filter((peer) => peer !== id).flatMap((peer) => [
         '[Peer]',
@@ -120,7 +121,13 @@ class Sites {
       const host = state.host(id);
       if (host === undefined || found === undefined) throw new Error(`host ${id} has found nothing`);
       const facts = sampleFacts(keptPaths(state, host, found));
-      this.cluster.apply({ type: 'hostReport', hostId: id, addresses: addressesOf(id), settings: host.settings, facts });
+      this.cluster.apply({
+        type: 'hostReport',
+        hostId: id,
+        addresses: addressesOf(id),
+        settings: host.settings,
+        facts,
+      });
     }
   }
 
@@ -176,7 +183,18 @@ class Sites {
   async transfer(): Promise<number[]> {
     const counts = [];
     for (const address of this.guest(2).link.addresses) {
-      const server = this.guest(2).start('busybox', 'nc', '-l', '-p', '81', '-e', '/usr/bin/head', '-c', `${BYTES}`, '/dev/zero');
+      const server = this.guest(2).start(
+        'busybox',
+        'nc',
+        '-l',
+        '-p',
+        '81',
+        '-e',
+        '/usr/bin/head',
+        '-c',
+        `${BYTES}`,
+        '/dev/zero',
+      );
       await this.guest(2).listens(81);
       const argv = ['busybox', 'nc', address, '81', '-e', 'sh', '-c', '/usr/bin/wc -c >&2'];
       const inGuest = ['nsenter', '--net', '--target', this.guest(1).pid, ...argv] as const;
@@ -201,7 +219,19 @@ export async function vpnTrial(t: Test): Promise<void> {
   await switched('link', 'set', 'switch', 'type', 'bridge', 'ageing_time', '0');
   await sites.start();
   const filter = `ip and not igmp and not udp port ${WIREGUARD_PORT} and not tcp port 7420`;
-  const capture = observer.start('tcpdump', '-Z', 'root', '-i', 'eth0', '-n', '-l', '--immediate-mode', '-s', '128', filter);
+  const capture = observer.start(
+    'tcpdump',
+    '-Z',
+    'root',
+    '-i',
+    'eth0',
+    '-n',
+    '-l',
+    '--immediate-mode',
+    '-s',
+    '128',
+    filter,
+  );
   /** The captured packets up to now. A ping of a new length marks that moment, and shows that the capture works. */
   let pings = 0;
   const captured = async () => {
@@ -211,7 +241,10 @@ export async function vpnTrial(t: Test): Promise<void> {
       return capture.output().includes(`length ${108 + pings}`);
     });
     const isMark = (line: string) => /IP 192\.0\.2\.[12] > 192\.0\.2\.[12]: ICMP echo/.test(line);
-    return capture.output().split('\n').filter((line) => line !== '' && !isMark(line));
+    return capture
+      .output()
+      .split('\n')
+      .filter((line) => line !== '' && !isMark(line));
   };
   await captured();
 
@@ -273,10 +306,11 @@ export async function vpnTrial(t: Test): Promise<void> {
   await step('a host names the subnets that it routes, in all tables', async (t) => {
     await sites.host(2).ip('route add 172.30.0.0/16 dev wg0 table 52', 'route add 0.0.0.0/1 dev wg0 table 52');
     const { subnets, paths } = await describeRoutes(sites.exec(2), '10.44.0.12', ['10.44.0.1']);
-    t.same(
-      subnets.flatMap(({ subnet, link }) => (subnet.includes(':') ? [] : `${subnet} ${link}`)).sort(),
-      ['10.44.0.0/24 wg0', '172.30.0.0/16 wg0', '192.0.2.0/24 eth0'],
-    );
+    t.same(subnets.flatMap(({ subnet, link }) => (subnet.includes(':') ? [] : `${subnet} ${link}`)).sort(), [
+      '10.44.0.0/24 wg0',
+      '172.30.0.0/16 wg0',
+      '192.0.2.0/24 eth0',
+    ]);
     t.same(paths, [{ address: '10.44.0.1', link: 'wg0', mtu: 1280 }]);
   });
 }

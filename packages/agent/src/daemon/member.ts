@@ -35,6 +35,7 @@ import type { SendOwnRequest } from '../base/own-request.ts';
 import type { Pace } from '../base/pace.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { DeployDriver } from '../deploy/deploy-driver.ts';
+import { NeedsDriver } from '../drivers/needs/needs-driver.ts';
 import { removeShaping, shapingPort } from '../drivers/network/host-shaping.ts';
 import { NetworkDriver } from '../drivers/network/network-driver.ts';
 import { PathFinder } from '../drivers/network/path-finder.ts';
@@ -146,6 +147,7 @@ export class Member {
   readonly processes = new Processes();
   readonly #discovery: LanDiscovery | null;
   readonly networks: NetworkDriver;
+  readonly #needs: NeedsDriver;
   readonly secrets: MemberSecrets;
   readonly backups: BackupDriver;
   /** Opens backups and snapshots, for restoring single files. */
@@ -199,6 +201,12 @@ export class Member {
       // The name server can have its own unit only if n3xd is a system service, so that both see the same links.
       hasUnits: process.env['NOTIFY_SOCKET'] === '/run/systemd/notify',
       onObserved: (networks, facts) => this.shell.handle({ type: 'networksObserved', networks, facts }),
+    });
+    this.#needs = new NeedsDriver({
+      peerId: components.data.identity.firstPeerId ?? node.peerId,
+      journal,
+      directory: dirname(config.api.socket),
+      onObserved: (found) => this.shell.handle({ type: 'needsObserved', found }),
     });
     this.backups = new BackupDriver({
       name: config.name,
@@ -257,6 +265,7 @@ export class Member {
         backups: this.backups,
         standby: components.standby,
         networks: this.networks,
+        needs: this.#needs,
         shaping: shapingPort((input) => this.shell.handle(input)),
         notify: this.#notify,
         follow: this.#follows,
@@ -286,7 +295,7 @@ export class Member {
     this.forMoves = {
       source: (hostId) => this.volumeSource(hostId),
       hasQuorum: () => this.shell.status.hasQuorum,
-      connectTaps: () => this.networks.observe(),
+      connectTaps: async () => void (await Promise.all([this.networks.observe(), this.#needs.observe()])),
       pace: components.pace,
     };
     this.#volumeServer = new VolumeServer({
@@ -589,6 +598,7 @@ export class Member {
     await this.history.leave();
     await this.secrets.leave();
     await this.networks.remove();
+    await this.#needs.remove();
     await removeShaping();
   }
 
@@ -608,6 +618,7 @@ export class Member {
     await this.#auditRecorder.close(this.shell.state.index);
     await this.secrets.stop();
     await this.networks.close();
+    await this.#needs.close();
     this.#discovery?.stop();
     for (const server of this.#joins) await server.stop();
     this.#volumeServer.close();

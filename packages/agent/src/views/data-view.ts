@@ -32,7 +32,9 @@ function wayText({ way, sizeMib, pool }: VmVolume): string {
 function noDataText({ role, readOnly }: DataPlace): string {
   if (role === 'journal') return 'a journal: it stays on the host where it was written';
   if (role === 'secrets' || role === 'store')
-    return `${role === 'store' ? 'the Nix store' : 'secrets'}: each host provides its own`;
+    return role === 'store'
+      ? 'the Nix store: each host provides its own'
+      : 'secrets: from each host, or by --carry-secrets';
   return `no data: it is ${readOnly === true ? 'read-only' : 'deleted at each start'}`;
 }
 

@@ -62,12 +62,6 @@ export function gapsText(vms: readonly VmGaps[], paint: Paint): string {
   const groups = Map.groupBy(gaps, ({ gap }) =>
     JSON.stringify([gap.code, gap.lacks, gap.message, gap.nix?.where, gap.advice]),
   );
-  const assumed = vms.flatMap(({ name, assumes }) =>
-    assumes.length > 0 ? `  ${name} needs ${listText(assumes)}` : [],
-  );
-  const lines = [
-    ...[...groups.values()].flatMap(paragraph),
-    ...(assumed.length > 0 ? ['', 'n3x does not check that the other hosts have this:', ...assumed] : []),
-  ];
+  const lines = [...groups.values()].flatMap(paragraph);
   return `${renderTable(columns, vms, false)}${lines.map((line) => `${printable(line)}\n`).join('')}`;
 }

@@ -218,7 +218,12 @@ export function hostDetails(host: HostView & { readonly follow?: Followed }, pai
     ['Fence', fenceText(host, paint)],
     ['n3x', facts === undefined ? undefined : printable(facts.n3xVersion)],
     ['Addresses', printable(host.addresses.join(', '))],
-    ['Paths', printable(facts?.paths?.peers.map(({ address, link, mtu }) => `${address} on ${link} (MTU ${mtu})`).join(', ') ?? '')],
+    [
+      'Paths',
+      printable(
+        facts?.paths?.peers.map(({ address, link, mtu }) => `${address} on ${link} (MTU ${mtu})`).join(', ') ?? '',
+      ),
+    ],
     ['Power method', host.powerMethod && printable(powerMethodText(host.powerMethod))],
     ['Remote API', facts?.api === undefined ? undefined : printable(facts.api.urls.join(', '))],
     ['Pins', facts?.api?.pins.join(',') || undefined],

@@ -4,6 +4,7 @@ import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { revisionText, SOURCE_NAMES } from '@n3x/core/model/cluster/source-text';
 import { claimedDevices, DEVICE_MISSING, sharesOf } from '@n3x/core/model/device/device-uses';
+import { attachmentText } from '@n3x/core/model/needs/setup-text';
 import { addressTexts } from '@n3x/core/model/network/allocated-texts';
 import type { AllocatedAddress } from '@n3x/core/model/network/vm-address';
 import { keysText } from '@n3x/core/model/user/ssh-key';
@@ -226,12 +227,16 @@ function inlineFields(vm: ShownVm, wide: boolean): (readonly [string, string])[]
 }
 
 /** The interfaces, static addresses and credentials that a guest's own configuration declares. */
-function configuredFields({ status: { evaluated } }: VmView): (readonly [string, string])[] {
+function configuredFields({ status: { evaluated }, setup }: VmView): (readonly [string, string])[] {
   const { taps = [], macs = [], guest } = evaluated ?? {};
   const { links = [], addresses = [], credentials = [] } = guest ?? {};
   const otherMacs = macs.filter((one) => ![...taps, ...links].some(({ mac }) => mac.toLowerCase() === one));
+  const leadOf = (tap: string) => {
+    const attachment = setup?.attachments.find(({ link }) => link === tap);
+    return attachment === undefined ? '' : `, to ${attachmentText(attachment)}`;
+  };
   const fields: (readonly [string, string])[] = [
-    ...taps.map(({ name, mac }) => ['Tap', `${name} with ${mac}`] as const),
+    ...taps.map(({ name, mac }) => ['Tap', `${name} with ${mac}${leadOf(name)}`] as const),
     ...links.map(
       ({ type, link, mac }) => [type === 'bridge' ? 'Bridge' : 'Macvtap', `on ${link} with ${mac}`] as const,
     ),

@@ -2,6 +2,7 @@
 
 import type { VmView } from '@n3x/core/api/schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
+import { moveTargetId } from '@n3x/core/model/move/move';
 import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { Deadline } from '../sdk/client/deadline.ts';
@@ -48,6 +49,12 @@ export async function waitForMove(context: Context, before: VmView, deadline: De
       throw new CommandFailure(ERROR_CODES.driver, `vm ${name} has moved ${arrivalText(vm)}`, {
         hint: `n3xctl vm logs ${name}`,
       });
+    }
+    const failedOn = vm.failedOn?.generation === vm.generation ? vm.failedOn.hostIds : [];
+    if (vm.assignment?.epoch !== before.assignment?.epoch && failedOn.includes(moveTargetId(before) ?? 0)) {
+      const how = vm.hostName === before.movingTo ? `: ${stateText(vm)}` : '';
+      const message = `vm ${name} goes back to ${before.hostName}, because it did not come up on ${before.movingTo}${how}`;
+      throw new CommandFailure(ERROR_CODES.driver, message, { hint: `n3xctl events --kind vm --name ${name}` });
     }
     switch (moveState(before, vm)) {
       case 'arrived':

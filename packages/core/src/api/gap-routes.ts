@@ -45,8 +45,6 @@ export const vmGapsSchema = z.object({
   /** Whether it would run again by itself if its host died. */
   failover: standingSchema,
   gaps: z.array(gapSchema),
-  /** What its moves and its failover need of the next host, and n3x does not check. */
-  assumes: z.array(z.string()),
 });
 /** What a VM has and lacks. */
 export type VmGaps = z.infer<typeof vmGapsSchema>;

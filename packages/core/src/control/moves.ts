@@ -6,11 +6,12 @@
 import { firstFew } from '../base/first-few.ts';
 import { rotated, rotatedBySeed } from '../base/in-turn.ts';
 import { catchingUp } from '../machine/mirror/take-over.ts';
-import { emptying, isLeavingAnyway, loadsWithout } from '../machine/move/moving.ts';
+import { emptying, isLeavingAnyway, loadsWithout, whyMustStay } from '../machine/move/moving.ts';
 import { transientObstacle } from '../machine/move/obstacles.ts';
 import { olderSourceProblem } from '../machine/move/older-source.ts';
 import { vmsToDrain } from '../machine/move/parked.ts';
 import { startProblem, unstartedFrom } from '../machine/move/starts.ts';
+import { mustGoBack } from '../machine/move/way-back.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { describeMisfit } from '../machine/placement/fit-text.ts';
 import { misfitsOfReturn } from '../machine/placement/return.ts';
@@ -74,6 +75,29 @@ function planCancellations(state: ClusterState): Decision[] {
     decisions.push({ type: 'command', key: `${PREFIX}${name}/cancel`, command });
   }
   return decisions;
+}
+
+/** Moves the guests back that did not come up after a move, once their former hosts can take them. */
+function planWaysBack(state: ClusterState, { wallMs }: View): Decision[] {
+  return [...state.indexes.withWayBack].sort().flatMap((name): Decision | [] => {
+    const vm = state.vm(name);
+    const target = state.host(vm?.wayBack?.hostId);
+    if (vm === undefined || target === undefined || !mustGoBack(vm) || recentFailure(vm, wallMs) !== undefined)
+      return [];
+    const { hostId, epoch = 0 } = vm.assignment ?? {};
+    const isHeld = state.host(hostId)?.reachable !== true || whyMustStay(state, vm, 'migrate') !== undefined;
+    if (isHeld || misfits(vm, target, loadsWithout(state, vm)).length > 0) return [];
+    const command = {
+      type: 'vmMove',
+      name,
+      uid: vm.uid,
+      epoch,
+      cause: 'migrate',
+      targetId: target.id,
+      way: 'cold',
+    } as const;
+    return { type: 'command', key: PREFIX + name, command };
+  });
 }
 
 /** What one pass over all hosts has decided so far. */
@@ -391,7 +415,7 @@ export function wouldProgress(state: ClusterState, host: Host, view: View): bool
  */
 export function planMoves(state: ClusterState, view: View): Decision[] {
   if (isMoveInFlight(view)) return [];
-  const decisions = planCancellations(state);
+  const decisions = [...planCancellations(state), ...planWaysBack(state, view)];
   if (decisions.length > 0) return decisions;
   let pass: Pass | undefined;
   for (const host of drainsTakeTurns(state) ? orderedDrains(state, view.wallMs) : state.hosts()) {

@@ -13,6 +13,7 @@ import { clip } from '../machine/state/transaction.ts';
 import { failureProblem, freeMib } from '../machine/volume/room.ts';
 import { isDraining } from '../model/host/drain.ts';
 import { type Host, hostZone } from '../model/host/host.ts';
+import { lacksOn } from '../model/needs/needs.ts';
 import { withRoom } from '../model/placement/reservation.ts';
 import { isTaken } from '../model/rollout/rollout-host.ts';
 import { hasViewed, holds } from '../model/snapshot/snapshot.ts';
@@ -103,9 +104,11 @@ export function chooseReplicaHosts(
   const current = (vm.replication?.hostIds ?? [])
     .flatMap((id) => state.host(id) ?? [])
     .filter((host) => host !== dataHost && isMember(host));
-  const keptHosts = current.filter(
+  const usableHosts = current.filter(
     (host) => shouldKeepHost(state, vm, host, wallMs) && replicaHostProblem(state, vm, host) === undefined,
   );
+  const hasAllNeeds = (host: Host): boolean => lacksOn(host, vm) === undefined;
+  const keptHosts = usableHosts.filter(hasAllNeeds);
   const poolProblems = vmVolumes(vm).map((volume) => replicaPoolProblem(state, vm, volume, vm.power === 'running'));
   const firstProblem = poolProblems.find(Boolean);
   const needsSearch = keptHosts.length < count && dataHost !== undefined && firstProblem === undefined;
@@ -117,7 +120,15 @@ export function chooseReplicaHosts(
   const others = needsSearch ? candidates(state, vm, dataHost) : [];
   const withSpace = others.filter((host) => !isFull(host) && !wasRecentlyFull(host));
   // Prefer a host that is full now to one that was recently dropped as full, so that the two do not alternate.
-  const ranked = [...keptHosts, ...withSpace, ...others.filter(isFull), ...others, ...current];
+  const ranked = [
+    ...keptHosts,
+    ...withSpace.filter(hasAllNeeds),
+    ...usableHosts,
+    ...withSpace,
+    ...others.filter(isFull),
+    ...others,
+    ...current,
+  ];
   const chosen = [...new Set(ranked)].slice(0, count);
   const hostIds = chosen.map(({ id }) => id).sort((a, b) => a - b);
   if (firstProblem !== undefined) return { hostIds, problem: clip(firstProblem, 256) };

@@ -153,6 +153,7 @@ t.test('a drain moves the next VM of a set when the last one is ready', async (t
     { name: 'web-0', state: 'moving', hasLeft: true },
     { state: 'waiting', text: /set web .* web-0 is moving or not ready/ },
   ]);
+  lab.report('web-0', 'running');
   lab.report('web-0', 'unhealthy');
   lab.lead();
   t.match(lab.state.host(2)?.drain, { outcome: 'stuck', message: /web-1 waits, because set web/ });
@@ -230,6 +231,7 @@ t.test('a system on which no guest gets ready costs one VM, and pauses the rollo
   t.equal(lab.rollout.state, 'running');
   lab.lead(1);
   t.match(lab.rollout, { state: 'paused', message: /^VM web-1 on n2 is not ready again in time/ });
+  lab.report('web-1', 'running');
   lab.report('web-1', 'unhealthy');
   lab.ask('resume');
   t.same([lab.part(3).step, lab.moving], ['draining', []], 'the set still keeps its limit');
@@ -299,7 +301,7 @@ function onN1(...names: string[]): Lab {
 
 const NO_START = { reason: 'StartFailed', message: 'no hypervisor' };
 
-t.test('a drain is done when its VMs have started, and says which one does not', async (t) => {
+t.test('a drain is done when its VMs have started', async (t) => {
   const lab = onN1('a');
   const drain = () => must(lab.state.host(1)?.drain);
   lab.drain('n1');
@@ -310,6 +312,40 @@ t.test('a drain is done when its VMs have started, and says which one does not',
   t.match(lab.cluster.apply(note), { error: { code: 'N3X_CONFLICT' } });
   lab.report('a', 'failed', NO_START);
   lab.lead();
+  t.same(lab.moving, ['a']);
+  lab.report('a', 'running', { pid: 7 });
+  lab.lead();
+  t.same([lab.moving, drain().outcome], [[], 'drained'], 'it has come up after all');
+});
+
+t.test('a VM that does not come up goes back, and the drain says why', async (t) => {
+  const lab = onN1('a');
+  const goesBack = (phase: VmPhase) => {
+    lab.move('a');
+    lab.report('a', phase, NO_START);
+    lab.lead();
+    lab.move('a');
+    lab.report('a', 'running');
+    lab.lead();
+    t.same([lab.moving, lab.state.vm('a')?.assignment?.hostId], [[], 1], phase);
+  };
+  lab.drain('n1');
+  goesBack('failed');
+  t.match(lab.state.host(1)?.drain, { outcome: 'stuck', message: /did not come up on n3: .* vm migrate a --to n3/ });
+  lab.cluster.apply({ type: 'hostUndrain', name: 'n1' });
+  const epoch = must(lab.state.vm('a')?.assignment).epoch;
+  lab.cluster.apply({ type: 'vmMove', name: 'a', uid: 'a', epoch, cause: 'migrate', targetId: 3 });
+  goesBack('unhealthy');
+});
+
+t.test('a VM that was not ready before does not go back, and holds up the drain', async (t) => {
+  const lab = onN1('a');
+  lab.report('a', 'unhealthy');
+  lab.drain('n1');
+  lab.move('a');
+  lab.report('a', 'failed', NO_START);
+  lab.lead();
+  const drain = () => must(lab.state.host(1)?.drain);
   t.match(drain(), { outcome: 'stuck', message: /^a does not start on n3 \(StartFailed: no hypervisor\)$/ });
   t.match(drainProgress(lab.state, must(lab.state.host(1)), 0), {
     moved: 0,
@@ -344,11 +380,7 @@ t.test('a host on which a moved VM fails gets no other running VM', async (t) =>
   lab.report('a', 'failed', NO_START);
   lab.move('b');
   lab.lead();
-  t.same([lab.moving, lab.state.vm('b')?.assignment?.hostId], [[], 1]);
-  t.match(lab.state.host(1)?.drain, {
-    outcome: 'stuck',
-    message: /2 VMs stay: b waits, because n3 gets no running VM/,
-  });
+  t.same([lab.moving, lab.state.vm('b')?.assignment?.hostId], [['a'], 1]);
   const { uid, assignment } = must(lab.state.vm('c'));
   const moves = [{ name: 'c', uid, epoch: must(assignment).epoch, targetId: 3 }];
   t.match(lab.cluster.apply({ type: 'clusterRebalance', moves }), { error: { code: 'N3X_REFUSED' } });
@@ -357,6 +389,14 @@ t.test('a host on which a moved VM fails gets no other running VM', async (t) =>
   lab.cluster.assign('d', 1);
   t.same(planRebalance(lab.state, 10).moves, []);
   lab.drain('n1');
+  lab.move('a');
+  lab.report('a', 'running');
+  lab.lead();
+  t.same(lab.moving, [], 'nor after that VM has gone back');
+  t.match(lab.state.host(1)?.drain, { outcome: 'stuck', message: /n3 gets no running VM, because a did not come up/ });
+  const epoch = must(lab.state.vm('a')?.assignment).epoch;
+  lab.cluster.apply({ type: 'vmMove', name: 'a', uid: 'a', epoch, cause: 'migrate', targetId: 3 });
+  lab.move('a');
   lab.report('a', 'running');
   lab.lead();
   t.same(lab.moving, ['b', 'c', 'd']);

@@ -1,11 +1,14 @@
 /** Describes the standby hosts of a VM, and whether the VM could start on another host without a build. */
+
 import type { StandbyView } from '../api/standby-view.ts';
 import { isReadyOn, needsStandby, readyHosts } from '../machine/standby/readiness.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { isConfined } from '../machine/user/guarded.ts';
 import { isVouched } from '../machine/vm/vouching.ts';
 import type { Host } from '../model/host/host.ts';
-import { problemWith } from '../model/standby/standby.ts';
+import { lacksOn } from '../model/needs/needs.ts';
+import { lacksText, waysOutText } from '../model/needs/setup-text.ts';
+import { problemWith, STANDBY_MAX } from '../model/standby/standby.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { wantedBuild } from '../model/vm/wanted-build.ts';
 
@@ -27,11 +30,16 @@ function whyNoneReady(vm: Vm, others: StandbyView['others']): string {
 export function standbyView(state: ClusterState, vm: Vm): StandbyView | undefined {
   if (vm.assignment === null || state.hostCount < 2 || !needsStandby(vm)) return undefined;
   const runner = wantedBuild(vm)?.runner;
-  const ready = readyHosts(state, vm);
-  const others: StandbyView['others'] = [];
+  const lacking = [...state.hosts()].filter((host) => host.id !== vm.assignment?.hostId && lacksOn(host, vm));
+  const ready = readyHosts(state, vm).filter((host) => !lacking.includes(host));
+  const others: StandbyView['others'] = lacking.slice(0, STANDBY_MAX).map((host) => {
+    const lacks = lacksOn(host, vm) ?? [];
+    return { host: host.name, state: 'failed', message: `${lacksText(lacks)}: ${waysOutText(lacks, host.name)}` };
+  });
   for (const entry of runner === undefined ? [] : (vm.standbyHosts ?? [])) {
     const host = state.host(entry.hostId);
-    if (host === undefined || host.id === vm.assignment.hostId || ready.includes(host)) continue;
+    if (host === undefined || host.id === vm.assignment.hostId || ready.includes(host) || lacking.includes(host))
+      continue;
     const problem = problemWith(entry, runner);
     if (!host.reachable) others.push({ host: host.name, state: 'unreachable', message: 'is unreachable' });
     else if (problem !== undefined) others.push({ host: host.name, state: 'failed', message: problem.message });

@@ -1,7 +1,7 @@
 /** Finds out whether a VM's data gets regular backups. */
 import type { Gap } from '../api/gap-routes.ts';
+import { nixName, nixString } from '../base/nix-text.ts';
 import { pastedWord } from '../base/shell-word.ts';
-import { nixName, nixString } from '../guest/nix-text.ts';
 import { hasLabels } from '../machine/backup/due.ts';
 import { hasPartialBackup } from '../machine/backup/gaps.ts';
 import type { ClusterState } from '../machine/state/state.ts';

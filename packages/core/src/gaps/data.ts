@@ -1,8 +1,8 @@
 /** The gaps that come from a guest's data outside its volumes. Each costs backups, moves and failover alike. */
 
 import type { Ability, Gap } from '../api/gap-routes.ts';
+import { nixString } from '../base/nix-text.ts';
 import { pastedWord } from '../base/shell-word.ts';
-import { nixString } from '../guest/nix-text.ts';
 import { backupGapsOf } from '../machine/backup/gaps.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Vm } from '../model/vm/vm.ts';

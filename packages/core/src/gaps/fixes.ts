@@ -1,6 +1,6 @@
 /** Words a change of settings for the place where a VM is declared: as lines of Nix, or else as a command. */
 import type { Gap, Standing } from '../api/gap-routes.ts';
-import { nixName } from '../guest/nix-text.ts';
+import { nixName } from '../base/nix-text.ts';
 import { owningHost } from '../machine/deploy/owners.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { VmSet } from '../model/set/vm-set.ts';

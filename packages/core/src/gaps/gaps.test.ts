@@ -94,7 +94,16 @@ t.test('the failover is that of the forecast', async (t) => {
   const guest = { credentials: [{ name: 'key', path: '/run/agenix/key' }] };
   const lab = running({ ...FLAKE, failover: 'restart', maxLossSeconds: 300 }, [IMAGE], { guest });
   lab.settle(200);
-  t.match(gapsIn(lab), { failover: { state: 'yes', message: 'loses up to 5m' }, assumes: ['/run/agenix/key'] });
+  t.match(gapsIn(lab), { failover: { state: 'yes', message: 'loses up to 5m' } });
+  const lacks = [{ why: 'lacks the credential /run/agenix/key', wayOut: 'provide it', nix: 'a = 1;' }];
+  const unmet = { vms: [{ uid: lab.db.uid, lacks }], taps: [] };
+  for (const hostId of [2, 3]) lab.run({ type: 'hostNeeds', hostId, unmet });
+  t.equal(states(gapsIn(lab)), 'no no no no');
+  t.has(gap(gapsIn(lab), 'HostLacks'), {
+    message: 'n2 lacks the credential /run/agenix/key',
+    nix: { where: 'the configuration of n2', lines: ['a = 1;'] },
+  });
+  for (const hostId of [2, 3]) lab.run({ type: 'hostNeeds', hostId, unmet: { vms: [], taps: [] } });
   lab.reach(3, false);
   t.match(gap(gapsIn(lab), 'NoQuorum'), { message: 'the cluster would lose its quorum with n1' });
 });

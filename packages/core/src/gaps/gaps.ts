@@ -2,6 +2,7 @@
  * Says what each VM has and lacks: updates, backups, moves and failover. It decides nothing: the follows, the deploys, the
  * backup schedules, the scheduler and the forecast give the verdicts.
  */
+
 import type { Ability, VmGaps } from '../api/gap-routes.ts';
 import { mapInSteps, type Steps } from '../base/steps.ts';
 import type { Forecast } from '../forecast/forecast.ts';
@@ -9,11 +10,11 @@ import type { ClusterState } from '../machine/state/state.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { backupsOf } from './backups.ts';
 import { dataGaps } from './data.ts';
-import { assumptionsOf, type Death, failoverOf, joinedGaps, movesOf, placementGaps } from './hosts.ts';
+import { type Death, failoverOf, joinedGaps, movesOf, needGaps, placementGaps } from './hosts.ts';
 import { updatesOf } from './updates.ts';
 
 function gapsOfVm(state: ClusterState, vm: Vm, death: Death | undefined, wallMs: number): VmGaps {
-  const common = [...dataGaps(state, vm), ...placementGaps(state, vm)];
+  const common = [...dataGaps(state, vm), ...placementGaps(state, vm), ...needGaps(state, vm)];
   const costs = (ability: Ability) => common.some(({ lacks }) => lacks.includes(ability));
   const updates = updatesOf(state, vm);
   const backups = backupsOf(state, vm, costs('backups'), wallMs);
@@ -27,7 +28,6 @@ function gapsOfVm(state: ClusterState, vm: Vm, death: Death | undefined, wallMs:
     failover: failover.standing,
     // In the order in which a user can close them.
     gaps: [...updates.gaps, ...common, ...backups.gaps, ...joinedGaps(state, moves.gaps, failover.gaps)],
-    assumes: [moves, failover].some(({ standing }) => standing.state === 'yes') ? assumptionsOf(vm) : [],
   };
 }
 

@@ -5,13 +5,13 @@
 
 import type { VmFate } from '../api/forecast-routes.ts';
 import type { Gap } from '../api/gap-routes.ts';
-import { firstFew } from '../base/first-few.ts';
 import type { Forecast } from '../forecast/forecast.ts';
 import { liveObstacle } from '../machine/move/obstacles.ts';
 import { newestReplica } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { roughDuration } from '../model/duration.ts';
-import { isInStore } from '../model/vm/flake-refs.ts';
+import { lacksOn } from '../model/needs/needs.ts';
+import { STANDBY_WANTED } from '../model/standby/standby.ts';
 import { isFenced, type Vm, vmVolumes } from '../model/vm/vm.ts';
 import { cannotReplicateLive, namedHypervisor } from '../model/volume/pool.ts';
 import { bindingPlaces } from '../model/volume/vm-data.ts';
@@ -39,6 +39,21 @@ export function placementGaps(state: ClusterState, vm: Vm): Gap[] {
   return gaps.map((one) => ({ ...one, lacks: ['moves', 'failover'] }));
 }
 
+/** What the other hosts lack for the VM, if each of them lacks something. */
+export function needGaps(state: ClusterState, vm: Vm): Gap[] {
+  const others = [...state.hosts()].filter(({ id }) => id !== vm.assignment?.hostId);
+  if (!others.every((host) => lacksOn(host, vm) !== undefined)) return [];
+  return others.slice(0, STANDBY_WANTED).flatMap((host) =>
+    (lacksOn(host, vm) ?? []).map(({ why, wayOut, nix }) => ({
+      code: 'HostLacks',
+      lacks: ['moves', 'failover'],
+      message: `${host.name} ${why}`,
+      advice: `To close this, ${wayOut} on ${host.name}.`,
+      ...(nix && { nix: { where: `the configuration of ${host.name}`, lines: [nix] } }),
+    })),
+  );
+}
+
 /** The VM as it would be without the obstacles that have their own gaps. */
 function unbound(vm: Vm): Vm {
   const { host: _host, ...placement } = vm.spec.placement;
@@ -58,7 +73,7 @@ export function movesOf(state: ClusterState, vm: Vm, isBlocked: boolean): Findin
   const isKnown = vm.assignment !== null && (vm.dataPlaces === undefined || vm.status.evaluated !== undefined);
   const found =
     isKnown && state.hostCount > 1 && vm.moving === undefined ? relocate(state, unbound(vm), 'drain') : undefined;
-  if (found?.type === 'stuck') {
+  if (found?.type === 'stuck' && needGaps(state, vm).length === 0) {
     const { reason, message, parts } = found;
     gaps.push({ code: reason, message: `it ${parts?.cause ?? message}`, advice: remedyText(parts?.remedy) });
   }
@@ -164,20 +179,4 @@ export function joinedGaps(state: ClusterState, moves: readonly Gap[], failover:
     ...(advice && { advice }),
   };
   return [...moves.filter((one) => one !== stays), ...failover.map((one) => (one === setting ? joined : one))];
-}
-
-/** What a guest with its own configuration needs of each host, and n3x does not check. */
-export function assumptionsOf({ status: { evaluated }, allocation, spec }: Vm): string[] {
-  if (spec.source.kind !== 'flake') return [];
-  const files = (evaluated?.guest?.credentials ?? []).map(({ path }) => path).filter((path) => !isInStore(path));
-  const taps = (evaluated?.taps ?? []).filter(
-    (_, at) => !allocation.addresses?.some(({ position }) => position === at),
-  );
-  const links = (evaluated?.guest?.links ?? []).map(({ link }) => link);
-  const tapNames = taps.map(({ name }) => name);
-  return [
-    ...(files.length > 0 ? [firstFew(files, 4)] : []),
-    ...(links.length > 0 ? [`the interface ${firstFew([...new Set(links)], 4)}`] : []),
-    ...(taps.length > 0 ? [`the same network behind the tap ${firstFew(tapNames, 4)}`] : []),
-  ];
 }

@@ -1,6 +1,6 @@
 /** Finds out what brings a VM its new builds. */
 import type { Gap } from '../api/gap-routes.ts';
-import { nixName, nixString } from '../guest/nix-text.ts';
+import { nixName, nixString } from '../base/nix-text.ts';
 import { hasLeftBuild, owningHost } from '../machine/deploy/owners.ts';
 import { lagsOf } from '../machine/follow/behind.ts';
 import { type Unreached, unreachedBy } from '../machine/follow/unreached.ts';

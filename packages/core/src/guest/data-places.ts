@@ -1,11 +1,11 @@
 /** Reads from a guest's configuration where it keeps data. Nix only lists the facts, and this file judges them. */
 
 import { z } from 'zod';
+import { nixString } from '../base/nix-text.ts';
 import { START_ARGUMENTS_SCRIPT } from '../model/move/live.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
 import { type DataPlace, dataPlacesSchema, isOnDisk, UNKNOWN_PLACE } from '../model/volume/data-place.ts';
 import { withRole } from '../model/volume/place-role.ts';
-import { nixString } from './nix-text.ts';
 import { SECRETS_DISK } from './secrets.ts';
 
 /** Flags of the hypervisors, and parts of their values, that give a guest a file or a device of its host. */

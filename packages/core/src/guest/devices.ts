@@ -2,9 +2,10 @@
  * The part of a runner for devices and shared folders. A runner is the same on every host, so it only names a file in
  * the VM's state directory. n3xd writes that before each start (`runner/device-config.ts`).
  */
+
+import { nixString } from '../base/nix-text.ts';
 import { claimedDevices, sharesOf } from '../model/device/device-uses.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
-import { nixString } from './nix-text.ts';
 
 /** The file for QEMU's `-readconfig`. */
 export const DEVICES_FILE = 'devices.cfg';

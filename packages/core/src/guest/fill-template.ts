@@ -3,11 +3,12 @@
  * result starts QEMU with the arguments that microvm.nix would have written (lib/runners/qemu.nix, lib/macvtap.nix,
  * nixos-modules/microvm/interfaces.nix). The evaluation with a whole nixpkgs compares both.
  */
+
+import { nixString, nixValue } from '../base/nix-text.ts';
 import { localName } from '../model/vm/vm-name.ts';
 import { type FlakeInput, inlineOf } from './flake-writer.ts';
 import { bootableMemoryMib } from './hardware.ts';
 import { backend, interfaceFiles, openMacvtaps, type Port, portsOf } from './interfaces.ts';
-import { nixString, nixValue } from './nix-text.ts';
 import type { RunnerNotes } from './runner-modules.ts';
 import { guestFiles, SETTINGS_DISK, settingsDisk } from './settings.ts';
 import { PLACEHOLDERS } from './template.ts';

@@ -1,6 +1,7 @@
 /** Nix expressions that find a guest in a user's flake, and read how its host can reach it. */
+
+import { nixString } from '../base/nix-text.ts';
 import { parseAttribute } from '../model/vm/flake-attribute.ts';
-import { nixString } from './nix-text.ts';
 
 /** The path from a flake to the NixOS configuration that an attribute names. That may be the guest's host. */
 export function configurationPath(attribute: string): string {

@@ -7,6 +7,7 @@
  */
 
 import { assert } from '../base/assert.ts';
+import { expression, type NixExpression, type NixValue, nixBindings, nixName, nixValue } from '../base/nix-text.ts';
 import { usedDevices } from '../model/device/device-uses.ts';
 import type { NixSystem } from '../model/names.ts';
 import { emulatedOn } from '../model/placement/emulation.ts';
@@ -28,7 +29,6 @@ import { bootableMemoryMib, FIRECRACKER_MODULE, HARDWARE_MODULE, PANIC_MODULE } 
 import { HYPERVISOR_SUPPORT, hasRoomForBalloon, hasRoomForSettings } from './hypervisor-support.ts';
 import { LOGIN_MODULE } from './login.ts';
 import { routeCommands } from './network.ts';
-import { expression, type NixExpression, type NixValue, nixBindings, nixName, nixValue } from './nix-text.ts';
 import {
   afterTapUp,
   EMULATION_MODULE,

@@ -1,6 +1,7 @@
 /** What n3x adds to the machines of microvm.nix's runners, and what it corrects in them. */
+
+import { nixValue } from '../base/nix-text.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
-import { nixValue } from './nix-text.ts';
 
 /** The options of the balloon. It only takes pages that the guest reports as free, and never inflates. */
 export const BALLOON = 'id=balloon,free-page-reporting=on,guest-stats-polling-interval=10';

@@ -2,9 +2,10 @@
  * Derives the guest for the test of a backup from a user's own configuration. It keeps its MACs, disks and mount points,
  * so its system stays the same. But its links lead nowhere, and it writes only to its own directory.
  */
+
+import { nixString } from '../base/nix-text.ts';
 import type { Allocation } from '../model/vm/vm.ts';
 import type { AttachedVolume } from '../model/volume/volume.ts';
-import { nixString } from './nix-text.ts';
 
 /** Size in MiB of the empty image that replaces one without a size. */
 const EMPTY_IMAGE_MIB = 1024;

@@ -1,11 +1,11 @@
 /** Modules that replace parts of microvm.nix and NixOS with the way n3x does them. */
 
 import { z } from 'zod';
+import { expression, type NixExpression, nixString } from '../base/nix-text.ts';
 import { START_ARGUMENTS_SCRIPT } from '../model/move/live.ts';
 import { stateVersionSchema } from '../model/vm/built.ts';
 import { LIST_PLACES } from './data-places.ts';
 import { STATIC_ADDRESSES } from './flake-guest.ts';
-import { expression, type NixExpression, nixString } from './nix-text.ts';
 import { SECRETS_DISK } from './secrets.ts';
 import { SETTINGS_DISK } from './settings.ts';
 

@@ -4,12 +4,12 @@
  */
 
 import { assert } from '../base/assert.ts';
+import { expression, type NixExpression, nixValue } from '../base/nix-text.ts';
 import type { Allocation, InlineSource } from '../model/vm/vm.ts';
 import { CLONE_SETTING } from './clone-key.ts';
 import { earlyStep } from './early-step.ts';
 import { opensSshPort } from './login.ts';
 import { networkFiles } from './network.ts';
-import { expression, type NixExpression, nixValue } from './nix-text.ts';
 
 /** Name of the disk in the Nix store, and of its file in a written flake. */
 export const SETTINGS_DISK = 'n3x-settings';

@@ -3,10 +3,11 @@
  * sources, modules and volumes have the same template. `fill-template.ts` makes their runners from it, which needs no
  * evaluation of NixOS. Only QEMU has templates. A VM without one is evaluated, but still shares its system.
  */
+
+import { expression } from '../base/nix-text.ts';
 import type { InlineSource } from '../model/vm/vm.ts';
 import { type FlakeInput, inlineOf, isKernelWord, ownOptions, type WrittenFlake, writeFlake } from './flake-writer.ts';
 import { hasRoomForBalloon } from './hypervisor-support.ts';
-import { expression } from './nix-text.ts';
 
 /** The output of a template's flake. If the modules allow no template, it is a file that says why. */
 export const TEMPLATE_OUTPUT = 'template';

@@ -1,6 +1,7 @@
 /** The guest's side of volumes: it grows and trims its file systems, and freezes them for a snapshot. */
+
+import { expression, type NixExpression, nixString } from '../base/nix-text.ts';
 import type { Volume } from '../model/vm/vm.ts';
-import { expression, type NixExpression, nixString } from './nix-text.ts';
 
 /** Name of the serial port of the guest agent. It leaves the usual name to an agent of the user. */
 export const AGENT_PORT = 'n3x.agent';

@@ -10,6 +10,7 @@ import { ChannelWorker } from '../host/channels/worker.ts';
 import { FollowWorker } from '../host/follow/worker.ts';
 import { ImageWorker } from '../host/images/worker.ts';
 import { MirrorWorker } from '../host/mirrors/worker.ts';
+import { NeedsWorker } from '../host/needs/worker.ts';
 import { NetbootWorker } from '../host/netboot/worker.ts';
 import { NetworkWorker } from '../host/networks/worker.ts';
 import { SecretWorker } from '../host/secrets/worker.ts';
@@ -40,6 +41,7 @@ const WORKERS: readonly (new (host: WorkerHost, find: FindWorker) => AnyWorker)[
   SystemWorker,
   NetbootWorker,
   NetworkWorker,
+  NeedsWorker,
   ShapingWorker,
   ChannelWorker,
   FollowWorker,

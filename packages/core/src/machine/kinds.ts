@@ -11,6 +11,7 @@ import { IMAGE } from './image/kind.ts';
 import { LOCK } from './lock/kind.ts';
 import { MERGE } from './merge/kind.ts';
 import { MIRROR } from './mirror/kind.ts';
+import { NEEDS } from './needs/kind.ts';
 import { NETBOOT_KIND } from './netboot/kind.ts';
 import { NETWORK } from './network/kind.ts';
 import { PROJECT } from './project/kind.ts';
@@ -29,6 +30,7 @@ export const KINDS = [
   VM,
   VM_SET,
   STANDBY,
+  NEEDS,
   VOLUME,
   SNAPSHOT,
   IMAGE,

@@ -91,11 +91,28 @@ function sampleKeyCommand(state: ClusterState, hostId: number, nth: number): Com
 }
 
 /** A host has read the credential `/run/agenix/key` of a VM, and has sealed it for these hosts. */
-export function sampleCarry(state: ClusterState, name: string, hostId: number, hostIds = [1]): SecretCommand<'secretCarry'> {
+export function sampleCarry(
+  state: ClusterState,
+  name: string,
+  hostId: number,
+  hostIds = [1],
+): SecretCommand<'secretCarry'> {
   const { uid = '', carried } = state.vm(name) ?? {};
   const path = '/run/agenix/key';
-  const value = { sealed: { clusterId: '0'.repeat(32), data: `at ${state.index}` }, wraps: sampleWraps(state, hostIds) };
-  return { type: 'secretCarry', name, uid, baseIndex: carried?.index ?? 0, hostId, asked: [{ type: 'file', path }], paths: [path], value };
+  const value = {
+    sealed: { clusterId: '0'.repeat(32), data: `at ${state.index}` },
+    wraps: sampleWraps(state, hostIds),
+  };
+  return {
+    type: 'secretCarry',
+    name,
+    uid,
+    baseIndex: carried?.index ?? 0,
+    hostId,
+    asked: [{ type: 'file', path }],
+    paths: [path],
+    value,
+  };
 }
 
 /** The next command in the life of the VM `carrier`. */
@@ -104,14 +121,26 @@ function nextCarryCommand(state: ClusterState, hostId: number, nth: number): Com
   const vm = state.vm(name);
   const spec = sampleSpec(nth === 0 && vm !== undefined ? {} : { carrySecrets: true });
   if (vm === undefined) return { type: 'vmCreate', name, uid: `c${state.index}`, spec, power: 'running' };
-  if (nth === 0 || vm.spec.carrySecrets === undefined) return { type: 'vmUpdate', name, spec };
+  if (nth === 0 || vm.spec.carrySecrets === undefined) return { type: 'vmUpdate', name, rebuild: false, spec };
   return sampleCarry(state, name, vm.assignment?.hostId ?? hostId, [1, hostId]);
 }
 
 /** Random commands. Most of them fit the state. */
 export const arbitrarySecretCommand: fc.Arbitrary<(state: ClusterState) => Command> = fc
   .record({
-    kind: fc.constantFrom('set', 'delete', 'deliver', 'wrap', 'recovery', 'keys', 'use', 'bmc', 'target', 'target', 'carry'),
+    kind: fc.constantFrom(
+      'set',
+      'delete',
+      'deliver',
+      'wrap',
+      'recovery',
+      'keys',
+      'use',
+      'bmc',
+      'target',
+      'target',
+      'carry',
+    ),
     name: fc.constantFrom('pw', 'pw', 'pw', 'shop.pw'),
     hostId: fc.integer({ min: 1, max: 4 }),
     nth: fc.nat(3),

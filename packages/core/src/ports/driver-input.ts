@@ -7,6 +7,7 @@ import type { DriverOutcome, ObservedVm } from './driver.ts';
 import type { FollowOutcome } from './follow.ts';
 import type { ImageInput } from './images.ts';
 import type { FoundMirrors } from './mirrors.ts';
+import type { FoundNeeds } from './needs.ts';
 import type { NetbootInput } from './netboot.ts';
 import type { NetworkFacts, ObservedNetwork } from './networks.ts';
 import type { SecretInput } from './secrets.ts';
@@ -54,6 +55,7 @@ export type DriverInput =
   | ({ readonly type: 'mirrorsObserved' } & FoundMirrors)
   /** The networks that n3x connects on this host, and what the host has found out about itself. */
   | { readonly type: 'networksObserved'; readonly networks: readonly ObservedNetwork[]; readonly facts: NetworkFacts }
+  | { readonly type: 'needsObserved'; readonly found: FoundNeeds }
   | { readonly type: 'systemDone'; readonly token: number; readonly outcome: SystemOutcome }
   /** The NixOS system of the host. Never comes on a host without NixOS. */
   | { readonly type: 'systemObserved'; readonly system: ObservedSystem }

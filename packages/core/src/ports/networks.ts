@@ -188,6 +188,8 @@ export interface HostNetworks {
   readonly networks: readonly HostNetwork[];
   readonly lans?: readonly HostLan[];
   readonly clusterPorts?: readonly ClusterPort[];
+  /** The carried networks whose gateway the host stands in for. It forwards and serves names, and `needs.ts` makes their links. */
+  readonly standIns?: readonly HostNetwork[];
   /** This host's address between hosts. Undefined when it has none that the others can reach. */
   readonly local: string | undefined;
   /** Addresses of the other hosts, of the same IP version. */
@@ -218,7 +220,7 @@ export function allNetworks({ networks, lans = [] }: HostNetworks): readonly (Ho
 
 /** Whether the host needs no links and no firewall tables. */
 export function needsNoNetworking(wanted: HostNetworks): boolean {
-  return allNetworks(wanted).length === 0 && (wanted.clusterPorts ?? []).length === 0;
+  return allNetworks(wanted).length === 0 && (wanted.clusterPorts ?? []).length === 0 && wanted.standIns === undefined;
 }
 
 /** The IPv4 addresses that were seen in the recent packets of a guest's tap. */
@@ -269,3 +271,6 @@ export interface NetworkPort {
    */
   assignAddress(address: string, untilMs: number): void;
 }
+
+/** How a host's VXLANs reach the other hosts. */
+export type Underlay = Pick<HostNetworks, 'local' | 'peers' | 'hasManySources' | 'pathMtu'>;

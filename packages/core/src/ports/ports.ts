@@ -11,6 +11,7 @@ import type { FollowPort } from './follow.ts';
 import type { ImagePort } from './images.ts';
 import type { JournalPort } from './journal.ts';
 import type { MirrorPort } from './mirrors.ts';
+import type { NeedsPort } from './needs.ts';
 import type { NetbootPort } from './netboot.ts';
 import type { NetworkPort } from './networks.ts';
 import type { NotifyPort } from './notify.ts';
@@ -52,6 +53,8 @@ export interface Ports {
   /** Only boot servers have it. */
   readonly netboot?: NetbootPort | undefined;
   readonly networks: NetworkPort;
+  /** Without it, the host takes every guest to have what it needs. */
+  readonly needs?: NeedsPort;
   /** Without it, orders to shape the host wait. */
   readonly shaping?: ShapingPort;
   readonly system: SystemPort;

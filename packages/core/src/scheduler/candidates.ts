@@ -80,6 +80,7 @@ export function kindOf(vm: Vm, strategy: Strategy): string {
 function dataKey(vm: Vm): string {
   // A device can stay reserved for the one VM whose process last had it, so a VM with devices forms its own kind.
   if (usedDevices(vm.spec).length > 0) return `devices of ${vm.name} `;
+  if (vm.setup !== undefined) return `needs of ${vm.name} `;
   const volumes = vmVolumes(vm);
   if (vm.home !== undefined || volumes.some(({ created }) => created)) return `data of ${vm.name} `;
   const replicated = vm.spec.maxLossSeconds === undefined ? '' : 'replicated ';

@@ -44,6 +44,7 @@ const BY_RULE: Readonly<Record<Misfit['rule'], Availability>> = {
   unreported: 'back',
   fence: 'back',
   network: 'back',
+  needs: 'back',
   vcpu: 'room',
   memory: 'room',
   disk: 'room',

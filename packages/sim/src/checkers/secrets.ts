@@ -68,7 +68,8 @@ function* neededItems(state: ClusterState): Generator<string> {
       yield* [itemId('wrap', name, hostId), itemId('wrap', name, moveTargetId(vm))];
     if (vm.spec.carrySecrets === true) {
       const standby = (vm.standbyHosts ?? []).map((one) => one.hostId);
-      for (const id of [hostId, moveTargetId(vm), vm.carried?.hostId, ...standby]) yield itemId('wrap', carriedName(vm), id);
+      for (const id of [hostId, moveTargetId(vm), vm.carried?.hostId, ...standby])
+        yield itemId('wrap', carriedName(vm), id);
       for (const id of [hostId, moveTargetId(vm)]) yield itemId('copy', carriedName(vm), id);
     }
     if (vm.power === 'running' && !isHalted(vm)) yield itemId('disk', vm.name, hostId);
@@ -95,7 +96,14 @@ function wrapItems(
 
 /** Checks secrets, in a cluster whose hosts keep their roles. */
 export class SecretChecker implements WorldObserver {
-  readonly counts = { wrapsForAgents: 0, failoversToAgents: 0, keysDropped: 0, filesWritten: 0, disksSwept: 0, copiesWritten: 0 };
+  readonly counts = {
+    wrapsForAgents: 0,
+    failoversToAgents: 0,
+    keysDropped: 0,
+    filesWritten: 0,
+    disksSwept: 0,
+    copiesWritten: 0,
+  };
   readonly #state: () => ClusterState | undefined;
   readonly #machine: (host: ObservedHost) => SimulatedSecrets;
   /** The index since which each item has been needed without a break. */
@@ -136,7 +144,8 @@ export class SecretChecker implements WorldObserver {
       for (const { valueIndex } of this.#lostSecrets(state)) this.#givenUp.add(valueIndex);
     const asked = new Set([...state.vms()].filter((vm) => vm.spec.carrySecrets && !vm.deleting).map(carriedName));
     const unasked = [...state.table('secret').all()].find(({ name }) => isCarriedName(name) && !asked.has(name));
-    if (unasked !== undefined) throw new Violation(SECRET_CARRIED, `after entry ${index}, ${unasked.name} has no reason`);
+    if (unasked !== undefined)
+      throw new Violation(SECRET_CARRIED, `after entry ${index}, ${unasked.name} has no reason`);
     this.#checkWraps(applied, state);
     this.#checkKept(`entry ${index} (${command.type})`);
   }
@@ -148,7 +157,8 @@ export class SecretChecker implements WorldObserver {
     // must have been needed at some time.
     const offered = command.type === 'secretWrap' ? command.secrets : [];
     const set = command.type === 'secretSet' ? [{ name: command.name, wraps: command.draft.value?.wraps ?? [] }] : [];
-    const carry = command.type === 'secretCarry' ? [{ name: carriedName(command), wraps: command.value?.wraps ?? [] }] : [];
+    const carry =
+      command.type === 'secretCarry' ? [{ name: carriedName(command), wraps: command.value?.wraps ?? [] }] : [];
     const secrets = [...state.table('secret').all()];
     const stored = wrapItems(secrets);
     const wrong =
@@ -232,7 +242,9 @@ export class SecretChecker implements WorldObserver {
     this.#startIndexes.set(itemId('disk', name, host.id), host.loop?.state.index ?? 0);
     const { carried } = host.loop?.state.vm(name) ?? {};
     const isAway = carried !== undefined && carried.paths.length > 0 && carried.hostId !== host.id;
-    const missing = (isAway ? [carriedName(action.vm)] : spec.secrets)?.find((one) => !this.#everWrapped.has(itemId('wrap', one, host.id)));
+    const missing = (isAway ? [carriedName(action.vm)] : spec.secrets)?.find(
+      (one) => !this.#everWrapped.has(itemId('wrap', one, host.id)),
+    );
     if (missing !== undefined)
       throw new Violation(SECRET_READY, `${host.name} starts ${name}, but cannot read ${missing}`);
   }
@@ -258,7 +270,12 @@ export class SecretChecker implements WorldObserver {
     if (recovery !== INVALID_RECIPIENT && unrecoverable !== undefined)
       return `the recovery key does not open ${unrecoverable.name}`;
     return members
-      .map((host) => this.#whyKeysUnsettled(state, host) ?? this.#whyValuesUnsettled(state, host) ?? this.#whyCopiesUnsettled(state, host))
+      .map(
+        (host) =>
+          this.#whyKeysUnsettled(state, host) ??
+          this.#whyValuesUnsettled(state, host) ??
+          this.#whyCopiesUnsettled(state, host),
+      )
       .find(Boolean);
   }
 
@@ -290,7 +307,8 @@ export class SecretChecker implements WorldObserver {
     for (const vm of [...state.vms()].filter(({ spec }) => spec.carrySecrets)) {
       const secret = state.table('secret').get(carriedName(vm));
       const isOwner = (vm.carried ?? vm.assignment)?.hostId === host.id;
-      if (isOwner && !secret?.sealed.data.startsWith(`${sources}/`)) return `the cluster lacks the newest secrets of ${vm.name}`;
+      if (isOwner && !secret?.sealed.data.startsWith(`${sources}/`))
+        return `the cluster lacks the newest secrets of ${vm.name}`;
       const copy = copies.get(vm.name);
       if (copy !== undefined && secret !== undefined && copy.valueIndex !== secret.valueIndex)
         return `${vm.name} has an old copy on ${host.name}`;

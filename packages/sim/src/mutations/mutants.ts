@@ -32,6 +32,7 @@ import { MIRROR_MOVE_MUTATIONS } from './mirror-moves.ts';
 import { MIRROR_MUTATIONS } from './mirrors.ts';
 import { MOVE_MUTATIONS } from './moves.ts';
 import type { Mutation } from './mutation.ts';
+import { NEEDS_MUTATIONS } from './needs.ts';
 import { NETWORK_MUTATIONS } from './networks.ts';
 import { NOTIFICATION_MUTATIONS } from './notifications.ts';
 import { OTHERS_MUTATIONS } from './others.ts';
@@ -134,4 +135,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...DEPLOY_MUTATIONS,
   ...OWN_DATA_MUTATIONS,
   ...TWIN_MUTATIONS,
+  ...NEEDS_MUTATIONS,
 ];

@@ -2,6 +2,7 @@
 import { bug, type Mutation } from './mutation.ts';
 
 const WHERE = { budget: 40, workload: 'secrets', profile: 'leases', hosts: 3 } as const;
+const CARRIED = { ...WHERE, workload: 'carried-secrets' } as const;
 
 export const SECRET_MUTATIONS: readonly Mutation[] = [
   bug('secret-for-every-agent', 'the secret of a VM is wrapped for all agents', WHERE, {
@@ -12,15 +13,15 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
     find: '[...ofVms].map((id) => state.host(id))',
     replace: '[]',
   }),
-  bug('carried-for-every-agent', 'the carried secrets of a VM are wrapped for all agents', WHERE, {
+  bug('carried-for-every-agent', 'the carried secrets of a VM are wrapped for all agents', CARRIED, {
     find: '[...standby, state.host(vm.carried?.hostId),',
     replace: '[...standby, ...state.hosts(),',
   }),
-  bug('carried-outlives-option', 'the copy of carried secrets stays after their option was turned off', WHERE, {
+  bug('carried-outlives-option', 'the copy of carried secrets stays after their option was turned off', CARRIED, {
     find: 'vm !== undefined && carriesSecrets(vm)',
     replace: 'vm !== undefined',
   }),
-  bug('carried-not-renewed', 'a host does not read its changed secrets again', WHERE, {
+  bug('carried-not-renewed', 'a host does not read its changed secrets again', CARRIED, {
     find: 'this.#carrier.changed(input.uid)',
     replace: 'this.wake()',
   }),
@@ -41,8 +42,8 @@ export const SECRET_MUTATIONS: readonly Mutation[] = [
     replace: 'keys',
   }),
   bug('new-key-not-announced', 'the cluster hears only of the first key of a host', WHERE, {
-    find: '!isAnnounced(host, found.keys)',
-    replace: 'host.sealKeys === undefined',
+    find: 'if (!isAnnounced(host, found.keys))',
+    replace: 'if (host.sealKeys === undefined)',
   }),
   bug('secret-file-on-every-reader', 'a host writes a file of each secret that it can read', WHERE, {
     find: '(secret) => isForHost(secret, host)',

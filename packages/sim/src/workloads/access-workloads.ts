@@ -66,6 +66,16 @@ export const ACCESS_WORKLOADS = {
     secrets: true,
     next: vmRead,
   },
+  'carried-secrets': {
+    name: 'carried-secrets',
+    summary: "like secrets, with VMs that take a host's files along when they move or fail over",
+    clients: 1,
+    pauseMs: 1_000,
+    membership: false,
+    agents: 2,
+    secrets: 'carried',
+    next: vmRead,
+  },
   'secret-hosts': {
     name: 'secret-hosts',
     summary: 'like secrets, while hosts join, are drained and leave',

@@ -137,7 +137,7 @@ export interface Workload {
   /** Agents propose more than they may, and hosts change their roles. */
   readonly brokenAgents?: true;
   /** Adds VMs with secrets. */
-  readonly secrets?: true;
+  readonly secrets?: true | 'carried';
   /** Adds users who apply files. */
   readonly collections?: true;
   /**
@@ -172,6 +172,8 @@ export interface Workload {
   readonly ownData?: true;
   /** Whether users make copies of guests that have their own MACs, addresses and folders. */
   readonly twins?: true;
+  /** Adds guests that need a credential and a bridge of their host. Their users replace those of `data`. */
+  readonly needs?: true;
   /** Gives each host a second pool, and adds users who move volumes between the two. */
   readonly poolMoves?: true;
   /** Adds devices, and VMs that compete for them. */

@@ -33,13 +33,16 @@ export class SecretFeature implements WorkloadFeature {
   readonly #world: () => World;
   readonly #state: () => ClusterState | undefined;
   readonly #random: Random;
+  /** Whether some VMs have `carrySecrets`. */
+  readonly #carries: boolean;
   /** The key that each running daemon was asked to replace. */
   readonly #keysToReplace = new Map<ObservedHost, string>();
   #trace: Trace | undefined;
   #isLoadRunning = false;
   #sequence = 1;
 
-  constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
+  constructor(world: () => World, state: () => ClusterState | undefined, random: Random, carries = false) {
+    this.#carries = carries;
     this.#world = world;
     this.#state = state;
     this.#random = random.fork('users');
@@ -92,7 +95,7 @@ export class SecretFeature implements WorkloadFeature {
    */
   #choose(state: ClusterState, through: SimulatedHost, pick: PickRandom): Command[] {
     const random = this.#random;
-    if (random.below(4) === 0) return this.#chooseForCarried(state, through, pick);
+    if (this.#carries && random.below(3) === 0) return this.#chooseForCarried(state, through, pick);
     const name = random.below(30) === 0 ? DAMAGED : `db-${random.below(VM_COUNT)}`;
     const existing = state.table('secret').get(name);
     const roll = random.below(40);
@@ -131,7 +134,9 @@ export class SecretFeature implements WorkloadFeature {
     const { carrySecrets, ...without } = vm.spec;
     if (roll === 0) return [{ type: 'vmDelete', name }];
     if (roll === 1 || carrySecrets === undefined)
-      return [{ type: 'vmUpdate', name, spec: carrySecrets ? without : { ...without, carrySecrets: true } }];
+      return [
+        { type: 'vmUpdate', name, rebuild: false, spec: carrySecrets ? without : { ...without, carrySecrets: true } },
+      ];
     const host = pick(this.#world().hosts) ?? through;
     if (roll < 7 && vm.assignment !== null)
       return [{ type: 'vmMove', name, uid: vm.uid, epoch: vm.assignment.epoch, cause: 'migrate', targetId: host.id }];

@@ -286,8 +286,8 @@ export function poolsOf(
 }
 
 /** Whether a workload has these users. */
-export function hasSnapshotUsers({ data, ownData, twins }: Workload): boolean {
-  return data !== undefined && (ownData ?? twins) === undefined;
+export function hasSnapshotUsers({ data, ownData, twins, needs }: Workload): boolean {
+  return data !== undefined && (ownData ?? twins ?? needs) === undefined;
 }
 
 /** The users of a workload about snapshots or replicas. */

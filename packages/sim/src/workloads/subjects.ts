@@ -18,6 +18,7 @@ import { LiveMigrationFeature } from './live-migrations.ts';
 import { LostChangeFeature } from './lost-changes.ts';
 import { MirrorCopyFeature } from './mirror-copies.ts';
 import { MirrorFeature } from './mirrors.ts';
+import { NeedsFeature } from './needs.ts';
 import { NotificationFeature } from './notifications.ts';
 import { OwnDataFeature } from './own-data.ts';
 import type { WorkloadFeature } from './parts.ts';
@@ -56,6 +57,7 @@ function* microvmFeatures(
   random: Random,
 ): Generator<WorkloadFeature> {
   if (workload.ownData) yield new OwnDataFeature(world, state, random.fork('own data'));
+  if (workload.needs) yield new NeedsFeature(world, random.fork('needs'));
   if (workload.deploys) yield new DeployFeature(world, state, random.fork('deploys'));
 }
 
@@ -71,7 +73,8 @@ export function featuresOf(
   trustsLeases: boolean,
 ): WorkloadFeature[] {
   const features: WorkloadFeature[] = [];
-  if (workload.secrets) features.push(new SecretFeature(world, state, random.fork('secrets')));
+  if (workload.secrets)
+    features.push(new SecretFeature(world, state, random.fork('secrets'), workload.secrets === 'carried'));
   if (workload.standby) features.push(new StandbyFeature(world, random.fork('standby')));
   if (workload.vouching) features.push(vouchingFeature(world, random.fork('vouching')));
   if (workload.backups) features.push(new BackupFeature(world, state, random.fork('backups')));

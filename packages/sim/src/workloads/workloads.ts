@@ -7,6 +7,7 @@ import { ACCESS_WORKLOADS } from './access-workloads.ts';
 import { HOST_WORKLOADS } from './host-workloads.ts';
 import { mirrorBackupWorkload } from './mirror-copies.ts';
 import { mirrorWorkloads } from './mirror-workloads.ts';
+import { needsWorkloads } from './needs.ts';
 import type { Workload } from './operation.ts';
 import { ownDataWorkloads } from './own-data.ts';
 import { poolMoveWorkloads } from './pool-moves.ts';
@@ -78,6 +79,7 @@ const WITHOUT_RELAYS: Readonly<Record<string, Workload>> = {
   'replica-pools': STORAGE_WORKLOADS['replica-pools'],
   'replica-stops': STORAGE_WORKLOADS['replica-stops'],
   'secret-hosts': ACCESS_WORKLOADS['secret-hosts'],
+  'carried-secrets': ACCESS_WORKLOADS['carried-secrets'],
   ...mirrorWorkloads(vmRead),
   images: STORAGE_WORKLOADS.images,
   'image-losses': STORAGE_WORKLOADS['image-losses'],
@@ -179,6 +181,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
   'mirror-backups': mirrorBackupWorkload(vmRead),
   ...ownDataWorkloads(vmRead),
   ...twinWorkloads(vmRead),
+  ...needsWorkloads(vmRead),
   ...poolMoveWorkloads(vmRead),
   'ignored-stops': VM_WORKLOADS['ignored-stops'],
   cordons: {

@@ -40,8 +40,21 @@ export function blockIn(text: string): Block | undefined {
   return BLOCKS[Number(/block(\d)/.exec(text)?.[1])];
 }
 
+/** What the guest of the source `needyNUMBER` needs of its host: a bridge for its tap, and a credential. */
+export function needsOfGuest(number: number) {
+  const mac = `02:00:00:00:01:${number.toString(16).padStart(2, '0')}`;
+  const credentials = [{ name: 'key', path: `/run/secrets/${number}` }];
+  return {
+    taps: [{ name: `vm-${number}`, mac }],
+    macs: [mac],
+    guest: { addresses: [`10.8.0.${number + 10}`], credentials },
+  };
+}
+
 /** Adds to an evaluation what the block of a runner declares. */
 export function withBlock(evaluated: Evaluated, runner: string): Evaluated {
+  const needy = /needy(\d+)/.exec(runner)?.[1];
+  if (needy !== undefined) return { ...evaluated, ...needsOfGuest(Number(needy)) };
   const block = blockIn(runner);
   if (block === undefined) return evaluated;
   const { mac, address, places = [] } = block;

@@ -27,7 +27,7 @@ function withSecretDisks(
       const state = host.loop?.state;
       if (action.type !== 'start' || state === undefined) return driver.perform(token, action);
       const { name, spec } = action.vm;
-      const start = (message: string | undefined): void => {
+      const start = (message: string | undefined) => {
         if (message === undefined) return driver.perform(token, action);
         const outcome = { ok: false, reason: SECRET_NOT_READY, message, retriable: true } as const;
         deliver({ type: 'driverDone', token, outcome });

@@ -5,7 +5,7 @@
 import type { HostNetworks } from '@n3x/core/ports/networks';
 
 /** The NixOS module lets packets with this mark through the host's firewall. */
-const MARK = '0x6e3378';
+export const ADMITTED_MARK = '0x6e3378';
 
 /**
  * Returns the rules by hook: `to` comes before routing, `out` after it, and `input` at the host's input. `local` is
@@ -32,7 +32,7 @@ export function clusterPortRules({ clusterPorts = [], local }: HostNetworks): Re
         .filter(({ address }) => address === local)
         .flatMap(({ port }) =>
           ['ip saddr @peers4', 'ct status dnat'].map(
-            (from) => `${protocol} dport ${port} ${from} meta mark set ${MARK}`,
+            (from) => `${protocol} dport ${port} ${from} meta mark set ${ADMITTED_MARK}`,
           ),
         ),
     ),

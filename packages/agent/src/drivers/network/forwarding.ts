@@ -5,6 +5,7 @@
  * the kernel treats like 1. So the kernel itself records which links forward only for n3x, and the firewall guards just
  * those. When the admin or Docker sets `ip_forward`, the kernel writes 1 to all links, and the guard ends.
  */
+
 import { join } from 'node:path';
 import type { HostNetworks } from '@n3x/core/ports/networks';
 import { writeFile } from '../../base/disk.ts';
@@ -12,7 +13,7 @@ import type { Exec } from '../../base/exec.ts';
 import { namesIn, readIfThere, unlessMissing } from '../../base/files.ts';
 import { ofFamily } from './addresses.ts';
 import type { GuardedLink } from './limit-rules.ts';
-import { type FoundLinks, LINK_PREFIX, type Link, namesOf } from './links.ts';
+import { CARRIED_MARK, type FoundLinks, LINK_PREFIX, type Link, namesOf } from './links.ts';
 import { call } from './programs.ts';
 import { TABLE } from './tables.ts';
 
@@ -41,9 +42,9 @@ async function settingOf(link: string): Promise<string | undefined> {
 }
 
 /** Whether the host is a gateway or forwards ports. */
-function needsForwarding({ networks, ports, clusterPorts = [] }: HostNetworks): boolean {
+function needsForwarding({ networks, ports, clusterPorts = [], standIns }: HostNetworks): boolean {
   const isGateway = networks.some(({ gateways }) => ofFamily(gateways, 'ipv4').length > 0);
-  return isGateway || ports.length + clusterPorts.length > 0;
+  return isGateway || standIns !== undefined || ports.length + clusterPorts.length > 0;
 }
 
 function isTap({ linkinfo }: Link): boolean {
@@ -65,7 +66,7 @@ export function routedTaps({ links }: FoundLinks): string[] {
 function routingLinks({ links }: FoundLinks): GuardedLink[] {
   const hasOnlyTaps = (bridge: string) => {
     const ports = [...links.values()].filter(({ master }) => master === bridge);
-    return ports.length > 0 && ports.every(isTap);
+    return ports.length > 0 && ports.every((one) => isTap(one) || one.ifalias?.startsWith(CARRIED_MARK));
   };
   return [...links]
     .filter(([name, { addr_info = [] }]) => {

@@ -7,7 +7,7 @@
 import { existsSync } from 'node:fs';
 import { overlaps, parseSubnet } from '@n3x/core/model/network/ip';
 import { TRUNK_VLANS_MAX, type Trunk } from '@n3x/core/model/network/trunk';
-import type { HostNetwork, HostNetworks } from '@n3x/core/ports/networks';
+import type { HostNetwork, HostNetworks, Underlay } from '@n3x/core/ports/networks';
 import { z } from 'zod';
 import { familyOf, sharedAddresses } from './addresses.ts';
 
@@ -15,6 +15,8 @@ import { familyOf, sharedAddresses } from './addresses.ts';
 export const VXLAN_PORT = 7421;
 /** All names of links that n3xd makes begin like this. */
 export const LINK_PREFIX = 'n3-';
+/** The aliases of the links that carry the networks of guests (../needs) begin like this. */
+export const CARRIED_MARK = 'n3x-carried:';
 /** The setting for a link that needs no IPv6 address. A kernel without IPv6 would refuse it. */
 export const WITHOUT_ADDRESS = existsSync('/proc/sys/net/ipv6') ? ' addrgenmode none' : '';
 /**
@@ -191,7 +193,7 @@ function bridgeCommands(found: FoundLinks, network: HostNetwork, maker: LinkOwne
  * The argument `local` of the host's VXLANs, or undefined if it can have none. The unspecified address lets each route
  * choose. A VXLAN is bound to no link, because its peers may be behind several.
  */
-export function vxlanSource({ local, hasManySources }: HostNetworks): string | undefined {
+export function vxlanSource({ local, hasManySources }: Underlay): string | undefined {
   return local === undefined || hasManySources !== true ? local : UNSPECIFIED[familyOf(local)];
 }
 

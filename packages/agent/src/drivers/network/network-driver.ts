@@ -388,12 +388,12 @@ export class NetworkDriver implements NetworkPort {
     await this.#viewServers.prune(wanted);
     if (firewall !== undefined) facts.firewall = firewall.slice(0, 256);
     if (needsNoNetworking(wanted)) await rm(tablesFile, { force: true });
-    else if (!hasTables && (wanted.lans ?? wanted.clusterPorts) !== undefined) {
+    else if (!hasTables && (wanted.lans ?? wanted.clusterPorts ?? wanted.standIns) !== undefined) {
       await mkdir(this.#options.directory, { recursive: true, mode: 0o755 });
       await writeFile(tablesFile, '');
     }
     if (allNetworks(wanted).length > 0) await keepNetworkdAway(this.#exec);
-    if (wanted.networks.length === 0) await this.#nameServer.stop();
+    if (wanted.networks.length === 0 && wanted.standIns === undefined) await this.#nameServer.stop();
     else await this.#connectAll(before, wanted, trunk, problems);
     await startForwarding(wanted, guardedLinks);
     await startIpv6Routing(wanted);
@@ -443,7 +443,9 @@ export class NetworkDriver implements NetworkPort {
       'bridge',
     );
     await keepRoutes(this.#exec, connected);
-    await this.#serveNames(this.#nameServer, () => this.#nameServer.keep(wanted));
+    await this.#serveNames(this.#nameServer, () =>
+      this.#nameServer.keep({ ...wanted, networks: [...networks, ...(wanted.standIns ?? [])] }),
+    );
     await tellResolved(this.#exec, wanted, after);
   }
 

@@ -14,7 +14,7 @@ import { ofFamily, sharedAddresses, withoutPrefix } from './addresses.ts';
 import { anyOf, CONTROL_PACKETS, chain, HEADER, portMatches } from './rules.ts';
 
 /** IPv4 addresses that are not on the internet. Machines at home have public IPv6 addresses, so IPv6 has no such list. */
-const PRIVATE_RANGES =
+export const PRIVATE_RANGES =
   '{ 0.0.0.0/8, 10.0.0.0/8, 100.64.0.0/10, 127.0.0.0/8, 169.254.0.0/16, 172.16.0.0/12, 192.168.0.0/16, 224.0.0.0/3 }';
 /** How long a guest may answer after the last packet of a client. */
 const ANSWER_TIMEOUTS = [

@@ -86,6 +86,8 @@ export class PathFinder {
   readonly #watcher: Watcher<HostPaths>;
   /** The addresses and connections at the last look. */
   #seen = '';
+  /** By host: its address on a LAN that a connection has proven. A later connection may take a VPN by chance. */
+  readonly #lanAddresses = new Map<number, string>();
 
   constructor(options: PathFinderOptions) {
     this.#options = options;
@@ -126,7 +128,11 @@ export class PathFinder {
     const peers = await Promise.all(hosts.map((host) => this.#pathTo(host, routes, own)));
     const tunnels = [...links].flatMap(([name, link]) =>
       (isTunnel(link) && linkNameSchema.safeParse(name).success ? (link.addr_info ?? []) : []).flatMap(
-        ({ local = '' }) => (own.includes(local) ? { link: name, source: local, mtu: link.mtu ?? 0 } : []),
+        // A guest's routed tap has an address without a subnet.
+        ({ local = '', prefixlen }) =>
+          own.includes(local) && !(link.linkinfo?.info_data?.['type'] === 'tap' && prefixlen === 32)
+            ? { link: name, source: local, mtu: link.mtu ?? 0 }
+            : [],
       ),
     );
     return {
@@ -162,10 +168,10 @@ export class PathFinder {
       .sort((a, b) => rankOf(a) - rankOf(b));
     const remotes = portsByAddress(host.remotes);
     const proven = candidates.find(({ address }) => remotes.has(address));
-    const better = candidates.filter(
-      (one) =>
-        (proven === undefined || rankOf(one) < rankOf(proven)) && (one.kind === 'tunnel' || one.link === proven?.link),
-    );
+    if (proven?.kind === 'lan') this.#lanAddresses.set(host.id, proven.address);
+    const isKnown = ({ kind, link, address }: ReportedPath) =>
+      kind === 'tunnel' || link === proven?.link || (kind === 'lan' && address === this.#lanAddresses.get(host.id));
+    const better = candidates.filter((one) => (proven === undefined || rankOf(one) < rankOf(proven)) && isKnown(one));
     const answered = await Promise.all(better.map(({ address }) => answers(address, ports.get(address) ?? 0)));
     // Behind NAT, or with a temporary address, a host connects from none that it announces.
     const guessed = [...ports.keys()]

@@ -12,7 +12,7 @@ import { readGuest } from '../microvm/guest-file.ts';
 import type { Layout, VmRecords } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
 import { readPlacesRecord } from '../microvm/places-file.ts';
-import { readMacs } from '../microvm/runner-macs.ts';
+import { readInterfaces } from '../microvm/runner-macs.ts';
 import { readTaps } from '../microvm/taps-file.ts';
 import { readKilled } from './supervise/killed-file.ts';
 import { hasLostLease } from './supervise/run-end.ts';
@@ -57,13 +57,14 @@ export async function readBuild(
     const notGrown = record?.notGrown?.find(({ path }) => path === place.path)?.why;
     return notGrown === undefined ? place : { ...place, notGrown };
   });
-  const macs = record === undefined || links.currentRunner === undefined ? [] : await readMacs(links.currentRunner);
+  const runner = record === undefined ? undefined : links.currentRunner;
+  const { macs = [], taps } = runner === undefined ? {} : await readInterfaces(runner);
   return {
     ...(evaluated === undefined
       ? {}
       : {
           evaluated: {
-            ...evaluatedOf(evaluated, await readTaps(layout, name)),
+            ...evaluatedOf(evaluated, await readTaps(layout, name, taps)),
             ...(macs.length > 0 && { macs }),
             ...(guest && { guest }),
             ...(places && { places }),

@@ -1,7 +1,7 @@
 /** Finds out which of the microVMs that n3x does not manage are running. */
 import type { ObservedVm } from '@n3x/core/ports/driver';
 import { readProcess } from '../../base/process-identity.ts';
-import { readMacs } from '../microvm/runner-macs.ts';
+import { readInterfaces } from '../microvm/runner-macs.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
 
 /** The process that the last search has found for a microVM. Both fields are absent if it has found none. */
@@ -32,7 +32,7 @@ export class UnmanagedGuests {
     this.#observed.add(name);
     const runner = bootedRunner ?? currentRunner;
     if (runner === undefined || !(await this.#runs(name, isThorough || bootedRunner !== undefined))) return {};
-    return { unmanagedRun: { macs: await readMacs(runner) } };
+    return { unmanagedRun: { macs: (await readInterfaces(runner)).macs } };
   }
 
   async #runs(name: string, mayHaveStarted: boolean): Promise<boolean> {

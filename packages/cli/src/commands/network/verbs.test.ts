@@ -88,7 +88,7 @@ t.test('a network is made, changed and deleted', async (t) => {
     ['create lan --ipv4 10.0.0.0/24 --dns x', /--dns: not an IP address/],
     ['create lan --ipv4 10.0.0.0/24 --hold soon', /--hold: "soon" is not a duration/],
     ['create lan --ipv4 10.0.0.0/24 --hold 31d', /--hold: /],
-    ['set lan', /nothing to set: give --gateway, --dns, --exclude, --allow, --hold, --vlan or --trunk/],
+    ['set lan', /nothing to set: give --gateway, --dns, --exclude, --allow, --hold, --mtu, --vlan or --trunk/],
     ['create iot --bridge br0 --vlan 1', /--vlan: VLAN 1 stands for the untagged network of the bridge: leave/],
     ['create iot --bridge br0 --vlan 4095', /--vlan: /],
     ['create up --trunk 20', /--trunk needs --bridge/],

@@ -1,6 +1,7 @@
 /** The flags that change lists, and the words for sets and failover, against the real API and state machine. */
 import { guarded } from '@n3x/agent/access/test-access';
 import { withData } from '@n3x/agent/access/test-data';
+import { sampleFacts, sampleSettings } from '@n3x/core/machine/sample';
 import t, { type Test } from 'tap';
 import { runCli } from '../../testing/run-cli.ts';
 
@@ -130,7 +131,9 @@ t.test('a port never costs a VM its card, and only a VM without cards gets one u
 });
 
 t.test('the advice for a network keeps the cards, addresses and ports of its VMs', async (t) => {
-  const { must, run, guest, state } = await setUp(t);
+  const { lab, must, run, guest, state } = await setUp(t);
+  const facts = sampleFacts({ trunk: { name: 'eth0', state: 'up', mtu: 1500, vlans: [] } });
+  lab.cluster.apply({ type: 'hostReport', hostId: 1, addresses: [], settings: sampleSettings(), facts });
   const follow = async (refused: string, values: Readonly<Record<string, string>>) => {
     for (const [, line = ''] of (await run(refused)).stderr.matchAll(/`n3xctl ([^`]+)`/g)) {
       // No host acts here, so nothing can be waited for.
@@ -142,8 +145,12 @@ t.test('the advice for a network keeps the cards, addresses and ports of its VMs
   await must(`vm create web --no-ssh --no-start --forward 80 --net lan,address=10.7.0.5,mac=${mac} --net bridge:br0`);
   const before = guest();
   const same = { SPARE: 'spare', SUBNET: '10.99.0.0/24', ADDRESS: '10.7.0.5' };
-  await follow('network set lan --gateway external', { ...same, VM: 'web', '...': '--ipv4 10.7.0.0/24 --vxlan auto' });
+  await follow('network set lan --gateway external', { ...same, VM: 'web', '...': '--ipv4 10.7.0.0/24 --vlan 20' });
   t.same(guest(), before);
+  t.match(await must('network set lan --mtu 1300'), 'vm update VM --rebuild');
+  t.match((await run('network set lan --mtu 9000')).stderr, /trunk eth0 carries packets of up to 1500 bytes/);
+  await must('vm update web --rebuild');
+  t.has(state.vm('web')?.allocation.addresses, [{ network: 'lan', vlan: 20, mtu: 1300 }]);
   await follow('network set lan --ipv4 10.8.0.0/24', {
     VM: 'web',
     NEW: 'wide',

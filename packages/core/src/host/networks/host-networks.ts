@@ -17,6 +17,7 @@ import {
   type PublishedPort,
 } from '../../ports/networks.ts';
 import type { StartBlocker } from '../volumes/start-blocker.ts';
+import { carriedTaps, standInNetworks } from './carried.ts';
 import { clusterPortsOf } from './cluster-ports.ts';
 import {
   connectedInterfaces,
@@ -136,13 +137,15 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
   const clusterPorts = clusterPortsOf(state, hostId);
   const userVms = userVmsOf(state, hostId);
   if (self === undefined) return NO_NETWORKS;
-  const isSending = connectedNetworks.length + clusterPorts.length + state.table('mirror').size > 0;
+  const standIns = standInNetworks(state, hostId);
+  const linkCount = connectedNetworks.length + clusterPorts.length + standIns.length;
+  const isSending = linkCount + state.table('mirror').size > 0 || carriedTaps(state).length > 0;
   const tunnelPeers = isSending ? tunnelPeersOf(state, self) : [];
   const idle = tunnelPeers.length === 0 ? NO_NETWORKS : { ...NO_NETWORKS, tunnelPeers };
-  if (connectedNetworks.length + clusterPorts.length + userVms.length === 0) return idle;
+  if (linkCount + userVms.length === 0) return idle;
   const members: Members = connectedNetworks.length === 0 ? new Map() : membersByNetwork(state);
   const limits = guestLimits(state, hostId, { connected: connectedNetworks, members, userVms });
-  if (connectedNetworks.length + clusterPorts.length === 0) return { ...idle, limits };
+  if (linkCount === 0) return { ...idle, limits };
   const followed = followedMtu(state);
   const { guests, gateways } = guestsOf(state, hostId);
   const networks = connectedNetworks.flatMap((network): HostNetwork | [] => {
@@ -196,6 +199,7 @@ export function hostNetworks(state: ClusterState, hostId: number | undefined): H
     networks,
     ...(lans.length === 0 ? {} : { lans }),
     ...(clusterPorts.length === 0 ? {} : { clusterPorts }),
+    ...(standIns.length > 0 && { standIns }),
     ...underlayOf(state, self),
     ports: publishedPortsOf(state, hostId),
     ...namesOf(state, connectedNetworks, askers),

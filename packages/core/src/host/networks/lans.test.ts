@@ -113,6 +113,8 @@ t.test('only a lease leads anywhere, and only the host of a VM reports one', asy
   t.equal(see(200, { claimed: [] }) + see(300, { claimed: ['192.0.2.9', '192.0.2.50'] }), 0);
   const targets = (hostId: number) => hostNetworks(state, hostId).clusterPorts?.[0]?.targets;
   t.same(targets(1), [{ address: '192.0.2.50', port: 80 }]);
+  const addresses = ['/ip4/192.0.2.2/tcp/9000'];
+  cluster.apply({ type: 'hostReport', hostId: 2, addresses, settings: sampleSettings(), facts: sampleFacts() });
   t.same(targets(2), [{ address: '192.0.2.1', port: vm().allocation.hostPorts[0] }]);
   const report = (hostId: number, leased: string) =>
     cluster.apply({ type: 'vmAddressesSeen', hostId, ...who, seen: [{ position: 0, network: 'home', leased }] });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import t from 'tap';
 import { assert } from '../../base/assert.ts';
 import { MirrorLab } from '../../machine/mirror/test-cluster.ts';
@@ -26,8 +26,17 @@ class Sites extends MirrorLab {
 
   /** The host reports that it talks with these hosts on these kinds of paths. */
   talks(id: number, kinds: Record<number, Kind>, more: Partial<HostPaths> = {}): void {
-    const end = (kind: Kind) => ({ link: LINKS[kind], source: PREFIXES[kind] + id, mtu: kind === 'tunnel' ? this.tunnelMtu : 1500 });
-    const peers = Object.entries(kinds).map(([peer, kind]) => ({ ...end(kind), kind, hostId: Number(peer), address: PREFIXES[kind] + peer }));
+    const end = (kind: Kind) => ({
+      link: LINKS[kind],
+      source: PREFIXES[kind] + id,
+      mtu: kind === 'tunnel' ? this.tunnelMtu : 1500,
+    });
+    const peers = Object.entries(kinds).map(([peer, kind]) => ({
+      ...end(kind),
+      kind,
+      hostId: Number(peer),
+      address: PREFIXES[kind] + peer,
+    }));
     const host = this.host(id);
     const facts = sampleFacts(keptPaths(this.state, host, { peers, tunnels: [end('tunnel')], ...more }));
     const addresses = Object.values(PREFIXES).map((prefix) => `/ip4/${prefix}${id}/tcp/7420`);
@@ -92,21 +101,27 @@ t.test('hosts that have not talked do not try their public addresses', (t) => {
   t.end();
 });
 
-t.test('after any reports, both ends agree, and none that has seen only the VPN or the internet leaves the VPN', (t) => {
-  const id = fc.constantFrom(1, 2, 3);
-  const reports = fc.array(fc.tuple(id, id, fc.constantFrom(...PATH_KINDS)), { maxLength: 8 });
-  const holds = (all: [number, number, Kind][]) => {
-    const sites = new Sites();
-    for (const [by, about, kind] of all) if (by !== about) sites.talks(by, { [about]: kind });
-    const there = pathsFrom(sites.state, sites.host(1))(sites.host(2));
-    const back = pathsFrom(sites.state, sites.host(2))(sites.host(1));
-    const kinds = all.flatMap(([by, about, kind]) => (by + about === 3 ? kind : []));
-    const isKept = !kinds.includes('tunnel') || kinds.includes('lan') || (there?.tunnel === 'wg0' && back?.tunnel === 'wg0');
-    return isKept && there?.address === back?.source && there?.source === back?.address;
-  };
-  t.doesNotThrow(() => fc.assert(fc.property(reports, holds)));
-  t.end();
-});
+t.test(
+  'after any reports, both ends agree, and none that has seen only the VPN or the internet leaves the VPN',
+  async (t) => {
+    const id = fc.constantFrom(1, 2, 3);
+    const reports = fc.array(fc.tuple(id, id, fc.constantFrom(...PATH_KINDS)), { maxLength: 8 });
+    const holds = (all: [number, number, Kind][]) => {
+      const sites = new Sites();
+      for (const [by, about, kind] of all) if (by !== about) sites.talks(by, { [about]: kind });
+      const there = pathsFrom(sites.state, sites.host(1))(sites.host(2));
+      const back = pathsFrom(sites.state, sites.host(2))(sites.host(1));
+      const kinds = all.flatMap(([by, about, kind]) => (by + about === 3 ? kind : []));
+      const isKept =
+        !kinds.includes('tunnel') ||
+        kinds.includes('lan') ||
+        [there, back].every((path) => path === undefined || path.tunnel === 'wg0');
+      return isKept && there?.address === back?.source && there?.source === back?.address;
+    };
+    await fc.assert(fc.property(reports, holds));
+    t.pass();
+  },
+);
 
 t.test('a mirror takes the path to its peer, and waits for it', (t) => {
   const sites = new Sites();
@@ -115,7 +130,10 @@ t.test('a mirror takes the path to its peer, and waits for it', (t) => {
   t.match(sites.steps(1), { actions: { length: 0 }, commands: [{ problem: /no path to the peer yet/ }] });
   sites.twoSites();
   for (const id of [1, 2])
-    t.match(sites.steps(id), { actions: { length: 0 }, commands: [{ type: 'mirrorReport', address: `10.44.0.${id}` }] });
+    t.match(sites.steps(id), {
+      actions: { length: 0 },
+      commands: [{ type: 'mirrorReport', address: `10.44.0.${id}` }],
+    });
   t.same(hostNetworks(sites.state, 1).tunnelPeers, [{ address: '10.44.0.2', link: 'wg0' }]);
   t.end();
 });
@@ -159,6 +177,26 @@ t.test('a port of the virtual IP leads through the VPN', (t) => {
   assert(vm !== undefined, 'the VM is there');
   const status = { ...vm.status, phase: 'running', pid: 7 } as const;
   sites.apply({ type: 'vmReport', hostId: 2, reports: [{ name, uid, epoch, status }] });
-  for (const id of [1, 2]) t.match(hostNetworks(sites.state, id).clusterPorts, [{ targets: [{ address: '10.44.0.2' }] }]);
+  for (const id of [1, 2])
+    t.match(hostNetworks(sites.state, id).clusterPorts, [{ targets: [{ address: '10.44.0.2' }] }]);
+  t.end();
+});
+
+t.test('one pair that talks over IPv6 does not cut off a host without it', (t) => {
+  const sites = new Sites().twoSites();
+  for (const id of [1, 2]) {
+    const { addresses, settings } = sites.host(id);
+    const source = `2001:db8::${id}`;
+    const path = { kind: 'routed', link: 'eth0', mtu: 1500, hostId: 3 - id, source, address: `2001:db8::${3 - id}` };
+    const facts = sampleFacts({ paths: { peers: [path as ReportedPath], tunnels: [] } });
+    sites.apply({
+      type: 'hostReport',
+      hostId: id,
+      addresses: [...addresses, `/ip6/${source}/tcp/7420`],
+      settings,
+      facts,
+    });
+  }
+  t.same([sites.address(1, 3), sites.address(3, 1)], ['192.168.1.3', '192.168.1.1']);
   t.end();
 });

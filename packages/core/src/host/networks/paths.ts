@@ -6,7 +6,7 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import type { Host } from '../../model/host/host.ts';
 import { type HostPaths, PATH_KINDS, PATHS_MAX, type ReportedPath } from '../../model/host/paths.ts';
 import { FAMILIES, type Family, parseAddress } from '../../model/network/ip.ts';
-import type { HostNetworks } from '../../ports/networks.ts';
+import type { HostNetworks, Underlay } from '../../ports/networks.ts';
 
 /** How one host reaches another. The other host has the same two addresses, swapped. */
 export interface Path {
@@ -75,7 +75,11 @@ function layoutOf(state: ClusterState): Layout {
       needsIpv6 ||= kind !== 'lan' && familyOf(address) === 'ipv6';
     }
   }
-  return { spansVpn, needsIpv6 };
+  // One such pair must not cut off the hosts that have only IPv4.
+  return {
+    spansVpn,
+    needsIpv6: needsIpv6 && [...state.hosts()].every((host) => addressOf(host, 'ipv6') !== undefined),
+  };
 }
 
 /** The report of `by` about its path to `about`, unless an address has changed since. */
@@ -130,6 +134,8 @@ function findPath(from: Host, to: Host, { spansVpn }: Layout, wanted?: Family): 
   const [source, address] = best === own ? [best.source, best.address] : [best.address, best.source];
   const mtu = Math.min(...[own, theirs].flatMap((one) => (one?.kind === best.kind ? one.mtu : [])));
   if (best.kind !== 'tunnel') return { source, address, mtu };
+  // A host that has not named its link yet could not keep the traffic on it.
+  if (from.facts?.paths === undefined || to.facts?.paths === undefined) return undefined;
   const end = own?.kind === 'tunnel' ? own : from.facts?.paths?.tunnels.find((one) => one.source === source);
   return { source, address, mtu, ...(end && { tunnel: end.link }) };
 }
@@ -151,10 +157,7 @@ export function peerAddress(state: ClusterState, from: Host, to: Host): string |
 }
 
 /** Returns a host's own address and those of its peers, for its VXLANs. */
-export function underlayOf(
-  state: ClusterState,
-  self: Host,
-): Pick<HostNetworks, 'local' | 'peers' | 'hasManySources' | 'pathMtu'> {
+export function underlayOf(state: ClusterState, self: Host): Underlay {
   const layout = layoutOf(state);
   const family = vxlanFamily(self, layout);
   const paths = [...state.hosts()].flatMap((to) =>

@@ -105,6 +105,17 @@ t.test('a guest keeps its networks through a failed build and a further update, 
   t.same([cluster.taps, cluster.db.runningLinks], [['0 on c'], undefined]);
 });
 
+t.test('a guest keeps its networks if the report of its start comes after the update', async (t) => {
+  const cluster = new Running(inline([on('a')]));
+  cluster.says({ phase: 'building' });
+  cluster.change(inline([on('b')]));
+  t.same(cluster.taps, ['0 on b']);
+  cluster.says({ ...OLD, observedGeneration: 1 });
+  t.same(cluster.taps, ['0 on a']);
+  cluster.says(NEW);
+  t.same(cluster.taps, ['0 on b']);
+});
+
 t.test('an update that changes no interface records nothing', async (t) => {
   const cluster = new Running(inline([on('a')]));
   cluster.change(inline([on('a')]));

@@ -38,7 +38,8 @@ function prepare(pass: Pass, vm: Vm, move: Move, found: ObservedVm | undefined):
   if (built === undefined) return;
   // The report stops the VM on its old host, so it waits until most of the data is here.
   const waitsForData = built.failure === undefined && moveSnapshotStep(state, vm) !== 'over';
-  const blocker = built.runner === undefined ? undefined : receiverBlocker(input, vm);
+  const lacking = built.failure === undefined ? input.needs?.blocker(state, vm) : undefined;
+  const blocker = lacking ?? (built.runner === undefined ? undefined : receiverBlocker(input, vm));
   if (blocker?.phase === 'failed') result.built.push(cannotPrepare(hostId, vm, move, blocker.message));
   if (!waitsForData && blocker === undefined) result.built.push(built);
 }

@@ -2,6 +2,7 @@
 
 import type { Command } from '../../machine/command.ts';
 import { same } from '../../machine/state/difference.ts';
+import type { ClusterState } from '../../machine/state/state.ts';
 import type { VmReport } from '../../machine/vm/commands.ts';
 import { keepsReason } from '../../machine/vm/ignored-stop.ts';
 import { asRecorded } from '../../machine/vm/vouching.ts';
@@ -45,6 +46,8 @@ export interface ReconcileInput extends Clocks, Builder, CpuHost {
   readonly mirrors?: ReadonlyMap<string, ObservedMirror> | undefined;
   /** The networks of this host, by name. */
   readonly networks: ReadonlyMap<string, ObservedNetwork>;
+  /** Says whether this host has what a guest needs. Absent: it has. */
+  readonly needs?: { blocker(state: ClusterState, vm: Vm): StartBlocker | undefined };
   /** The latest wait of each VM from the `startWaits` of earlier results, by uid. */
   readonly startWaits?: ReadonlyMap<string, StartWait>;
   /** The entries of `restarting` in earlier results, until the VM has started. */
@@ -143,6 +146,7 @@ export function beginPass(input: ReconcileInput): Pass {
     snapshotBlocker(state, vm, hostId) ??
     inUseBlocker(input, vm) ??
     networkBlocker(state, vm, input.networks) ??
+    input.needs?.blocker(state, vm) ??
     deviceBlocker(state, vm, hostId) ??
     secretBlocker(state, vm, hostId) ??
     cpuBlocker(input, vm);

@@ -19,6 +19,7 @@ import { CANCELLED, type DriverAction, type DriverOutcome, type ObservedVm } fro
 import type { DriverInput } from '../../ports/driver-input.ts';
 import { disownForeignVms } from '../marks.ts';
 import { MirrorWorker } from '../mirrors/worker.ts';
+import { NeedsWorker } from '../needs/worker.ts';
 import { keptPaths } from '../networks/paths.ts';
 import { NetworkWorker } from '../networks/worker.ts';
 import { unrecordedOn } from '../volumes/guest-volumes.ts';
@@ -98,6 +99,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   readonly #volumes: VolumeWorker;
   readonly #mirrors: MirrorWorker;
   readonly #networks: NetworkWorker;
+  readonly #needs: NeedsWorker;
   readonly #backoff = new Backoff();
   readonly #stopDelay = new StopDelay();
   readonly #lookups = new Lookups();
@@ -127,6 +129,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     this.#volumes = find(VolumeWorker);
     this.#mirrors = find(MirrorWorker);
     this.#networks = find(NetworkWorker);
+    this.#needs = find(NeedsWorker);
   }
 
   /** The driver's last observation; null before the first one. */
@@ -151,6 +154,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       case 'volumesObserved':
       case 'mirrorsObserved':
       case 'networksObserved':
+      case 'needsObserved':
         break;
       default:
         return;
@@ -198,6 +202,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       volumes: this.#volumes,
       mirrors: this.#mirrors.observed,
       networks: this.#networks.observed,
+      needs: this.#needs,
       nowMs,
       bootMs: lease.nowMs,
       wallMs,

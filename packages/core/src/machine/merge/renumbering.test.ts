@@ -54,8 +54,8 @@ const BROUGHT = SUBJECT_KINDS.filter((kind) => typeof fateOf(kind).bring === 'fu
 /** Numbers that mean the same in every cluster. */
 const AMOUNT = /(?:Ms|Mib|[bB]ytes|Seconds|Percent|[gG]eneration|[rR]estarts)$/;
 const OTHER_NUMBERS = new Set(
-  `build by cid count current days digest disks done dropped excluded failures freed from good guaranteed hardware
-  hostPorts hosts hours id last maxUnavailable maximum memoryKib mibPerSecond modifiedIndex months mtu number ordinal pid
+  `build by cid count current days digest disks done dropped excluded failures formerMtu freed from good guaranteed
+  guestPort hardware hostPort hostPorts hosts hours id last maxUnavailable maximum memoryKib mibPerSecond modifiedIndex months mtu number ordinal pid
   position prefix ranked rebuilds released replicas requestHash restores retiring seconds span startedAgain switches
   total tries vcpu version vlan vsockCid weeks years`.split(/\s+/),
 );

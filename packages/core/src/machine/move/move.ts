@@ -28,7 +28,7 @@ import type { MoveCommand } from './commands.ts';
 import { startCopying } from './copy.ts';
 import { emptying, findMove, giveUp, loadsWithout, whyMustStay } from './moving.ts';
 import { atItsData, isParked, unparked } from './parked.ts';
-import { failingHosts, withStartAwaited } from './starts.ts';
+import { failingHosts, withStartAwaited, withWayBack } from './starts.ts';
 import { beginStream, failLive, moveMode } from './stream.ts';
 
 const CAUSE_TEXTS: Readonly<Record<MoveCause, string>> = {
@@ -205,7 +205,7 @@ function leave(tx: Transaction, vm: Vm, move: Move): void {
   // The host now deletes the files of an adopted VM. If the move is cancelled after that, the host must build the VM
   // like any other.
   const { adoptedAt: _, ...ordinary } = vm;
-  const awaitingStart = withStartAwaited(ordinary, move);
+  const awaitingStart = withWayBack(tx.state, withStartAwaited(ordinary, move), move);
   tx.putVmStatus({ ...awaitingStart, moving: { ...move, step: 'leave' } }, { ...vm.status, reason: 'Moving', message });
   tx.event(aboutVm(vm.name), 'Moving', move.whyCold === undefined ? message : `${message}; ${liveText(move)}`);
 }

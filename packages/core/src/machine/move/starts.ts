@@ -4,6 +4,7 @@
  */
 import type { Move, MoveCause } from '../../model/move/move.ts';
 import type { Vm, VmStatus } from '../../model/vm/vm.ts';
+import { inForce } from '../in-force.ts';
 import { respectsSetLimits } from '../set/spare.ts';
 import type { ClusterState } from '../state/state.ts';
 import { effectiveStatus } from '../vm/effective.ts';
@@ -19,6 +20,21 @@ function hasProcess({ pid, phase }: VmStatus): boolean {
 export function withStartAwaited(vm: Vm, { cause }: Move): Vm {
   if (cause === 'migrate' || vm.power !== 'running' || !hasProcess(vm.status)) return vm;
   return vm.assignment === null ? vm : { ...vm, stoppedOn: vm.assignment.hostId };
+}
+
+/** Returns the VM with the host that it leaves as its `wayBack`, if it is ready there. */
+export function withWayBack(state: ClusterState, vm: Vm, { cause }: Move): Vm {
+  const { assignment, status, generation } = vm;
+  // An evacuated host must stay empty.
+  if (!inForce(state, 9) || assignment === null || status.phase !== 'running' || cause === 'evacuate') return vm;
+  const { failedOn, ...rest } = vm;
+  const keepsFailures = cause !== 'migrate' && failedOn?.generation === generation;
+  return { ...(keepsFailures ? vm : rest), wayBack: { hostId: assignment.hostId, generation } };
+}
+
+/** The hosts on which the VM, as it is now, did not come up after a move. */
+export function failedHostIds({ failedOn, generation }: Vm): readonly number[] {
+  return failedOn?.generation === generation ? failedOn.hostIds : [];
 }
 
 /**
@@ -61,6 +77,15 @@ export function startProblem(state: ClusterState, vm: Vm): string | undefined {
 export function failingHosts(state: ClusterState, vm: Vm, cause: MoveCause): ReadonlyMap<number, string> {
   const hosts = new Map<number, string>();
   if (!respectsSetLimits(cause) || vm.power !== 'running') return hosts;
+  for (const host of failedHostIds(vm).flatMap((id) => state.host(id) ?? [])) {
+    const retry = `n3xctl vm migrate ${vm.name} --to ${host.name}`;
+    hosts.set(host.id, `it did not come up on ${host.name}: mend that, and run \`${retry}\``);
+  }
+  // Otherwise each VM of a drain would try that host, and have an outage.
+  for (const other of cause === 'drain' && vm.assignment !== null ? state.vmsOnHost(vm.assignment.hostId) : []) {
+    for (const host of failedHostIds(other).flatMap((id) => (hosts.has(id) ? [] : (state.host(id) ?? []))))
+      hosts.set(host.id, `${host.name} gets no running VM, because ${other.name} did not come up there`);
+  }
   for (const { name, assignment, status } of unstartedVms(state)) {
     const host = state.host(assignment?.hostId);
     if (host === undefined || status.phase !== 'failed' || hosts.has(host.id)) continue;

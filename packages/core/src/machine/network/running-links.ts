@@ -1,7 +1,7 @@
 /** Keeps a VM's `runningLinks`: what its guest is connected with, from an update until the guest has the new build. */
 import { activeRunner } from '../../model/follow/switching.ts';
-import { asRunning, runningLinksOf } from '../../model/vm/running-links.ts';
-import type { RunningLinks, Vm } from '../../model/vm/vm.ts';
+import { withLinks } from '../../model/vm/running-links.ts';
+import { buildGeneration, type RunningLinks, type Vm } from '../../model/vm/vm.ts';
 import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import { inForce } from '../in-force.ts';
 import { same } from '../state/difference.ts';
@@ -33,9 +33,19 @@ function linksOf({ spec: { source }, allocation, status }: Vm): Links {
 /** Whether the VM's process has yet to give way to the build that it should run. */
 function awaitsBuild(vm: Vm): boolean {
   const { status } = vm;
-  if (status.pid === undefined || vm.revision === undefined || !mayNeedFormer(vm)) return false;
+  if (vm.revision === undefined || !mayNeedFormer(vm)) return false;
+  // A host that has not seen the update yet may be starting a guest.
+  if (status.pid === undefined) return status.observedGeneration < vm.generation;
   const wanted = wantedBuild(vm)?.runner;
   return status.observedRestarts < vm.restarts || wanted === undefined || wanted !== activeRunner(status);
+}
+
+/** Whether a process in `after` is from before the update. */
+function isSameGuest({ status }: Vm, after: Vm): boolean {
+  if (status.pid !== undefined) return activeRunner(status) === activeRunner(after.status);
+  const { observedGeneration, built, currentRunner } = after.status;
+  if (activeRunner(after.status) !== currentRunner) return true;
+  return observedGeneration < after.generation || (built !== undefined && built.generation < buildGeneration(after));
 }
 
 /** Returns `after` with the `runningLinks` that it needs. `before` is the VM before an update or a report. */
@@ -44,16 +54,15 @@ export function withRunningLinks(tx: Transaction, before: Vm, after: Vm): Vm {
   if (!isOnNetworks || !inForce(tx.state, 9)) return after;
   const { runningLinks: _, ...plain } = after;
   const { assignment, status } = before;
-  const isSameGuest = status.pid !== undefined && activeRunner(status) === activeRunner(after.status);
-  if (assignment === null || !isSameGuest || !awaitsBuild(after)) return plain;
+  if (assignment === null || !isSameGuest(before, after) || !awaitsBuild(after)) return plain;
   // Before the first evaluation, nothing is known of a flake's taps.
   if (before.spec.source.kind === 'flake' && status.evaluated === undefined) return plain;
-  const runningLinks = runningLinksOf(before) ?? {
+  const known = before.runningLinks?.epoch === assignment.epoch ? before.runningLinks : undefined;
+  const runningLinks = known ?? {
     ...linksOf(before),
     seenAddresses: before.seenAddresses ?? [],
     epoch: assignment.epoch,
     index: tx.index,
   };
-  const kept = { ...plain, runningLinks };
-  return same(linksOf(asRunning(kept)), linksOf(plain)) ? plain : kept;
+  return same(linksOf(withLinks(plain, runningLinks)), linksOf(plain)) ? plain : { ...plain, runningLinks };
 }

@@ -13,7 +13,7 @@ import { done, no, type Verdict } from '../verdict.ts';
 import { withoutFormerGrace } from '../vm/grace.ts';
 import { placeVolumes } from '../volume/volumes.ts';
 import type { Misfit } from './fit.ts';
-import { describeMisfit, explainMisfit } from './fit-text.ts';
+import { describeMisfit, explainMisfit, remedy } from './fit-text.ts';
 import { misfitsOfReturn } from './return.ts';
 
 /**
@@ -81,7 +81,9 @@ export function unfit(
 ): Verdict | undefined {
   if (brokenRules.length === 0) return undefined;
   const reasons = brokenRules.map(describe).join(' and ');
-  return no(ERROR_CODES.refused, `VM ${vm.name} cannot go to ${host.name}: it ${reasons}. ${hint}`, {
+  const needs = brokenRules.find(({ rule }) => rule === 'needs');
+  const wayOut = needs === undefined ? hint : `To make it fit: ${remedy(needs, host.name)}`;
+  return no(ERROR_CODES.refused, `VM ${vm.name} cannot go to ${host.name}: it ${reasons}. ${wayOut}`, {
     name: vm.name,
     host: host.name,
     rules: brokenRules.map((misfit) => misfit.rule),

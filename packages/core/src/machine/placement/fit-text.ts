@@ -1,6 +1,7 @@
 /** Describes why a VM does not fit on a host, and what would make it fit. */
 
 import type { TakeOverObstacle } from '../../model/mirror/mirror.ts';
+import { lacksText, waysOutText } from '../../model/needs/setup-text.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { unusedText } from '../volume/unused-text.ts';
 import type { Misfit } from './fit.ts';
@@ -58,6 +59,8 @@ export function describeMisfit(misfit: Misfit): string {
       return `lacks the feature${misfit.missing.length > 1 ? 's' : ''} ${misfit.missing.join(', ')}`;
     case 'qemu':
       return `lacks ${misfit.lacks}`;
+    case 'needs':
+      return lacksText(misfit.lacks);
     case 'network':
       if (misfit.network === undefined) return `cannot connect the VM: ${misfit.why}`;
       return `cannot connect VMs to network ${misfit.network}: ${misfit.why}`;
@@ -154,6 +157,8 @@ export function remedy(misfit: Misfit, host: string): string {
       return `add a host of ${misfit.needed}${misfit.emulation === 'unasked' ? ', or give the VM --emulate' : ''}`;
     case 'features':
       return `give ${host} the feature${misfit.missing.length > 1 ? 's' : ''} ${misfit.missing.join(', ')}`;
+    case 'needs':
+      return waysOutText(misfit.lacks, host);
     case 'qemu':
     case 'network':
       // `wayOut` is the advice that came with the problem.

@@ -8,6 +8,8 @@ import { type Host, type HostFacts, hostCapacity, hostLabels, hostZone, NETWORKS
 import { type QemuProblem, qemuProblem } from '../../model/host/qemu.ts';
 import { canTakeOver, type TakeOverObstacle, takeOverObstacle } from '../../model/mirror/mirror.ts';
 import type { Labels } from '../../model/names.ts';
+import { lacksOn } from '../../model/needs/needs.ts';
+import type { Lack } from '../../model/needs/setup.ts';
 import { bridgeProblem } from '../../model/network/bridge.ts';
 import { type LinkProblem, trunkProblem } from '../../model/network/trunk.ts';
 import { isConnected } from '../../model/network/vm-address.ts';
@@ -78,6 +80,8 @@ export type Misfit =
   | { readonly rule: 'claim'; readonly device: string; readonly usedBy: string; readonly isLeaving: boolean }
   /** It lacks the programs, the trunk or the bridge for an interface of the VM. A plain bridge has no `network`. */
   | ({ readonly rule: 'network'; readonly network?: string } & LinkProblem)
+  /** It lacks something that the guest's own configuration relies on. */
+  | { readonly rule: 'needs'; readonly lacks: readonly Lack[] }
   /** It lacks a program or the firmware for an image-based VM, or the CPU that a VM has chosen. */
   | ({ readonly rule: 'qemu' } & QemuProblem)
   | ({ readonly rule: 'vcpu' } & Shortage)
@@ -214,6 +218,11 @@ function networkMisfit({ spec: { source }, allocation: { addresses } }: Vm, fact
   return undefined;
 }
 
+/** Whether the VM did not come up after it had left this host. A cordon does not keep it out, unless the host was found empty. */
+export function isGoingBackTo({ wayBack, failedOn }: Vm, { id, drain }: Host): boolean {
+  return wayBack?.hostId === id && failedOn?.generation === wayBack.generation && drain?.outcome !== 'drained';
+}
+
 /** Rules about the host itself, independent of the VMs on it. */
 function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): MisfitList {
   let found: MisfitList;
@@ -223,7 +232,7 @@ function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): Misfit
   // A VM assigned just before n3xd stops would wait for as long as the restart may take.
   else if (host.restarting !== undefined || host.shutdownIndex !== undefined)
     found = addMisfit(found, { rule: 'restarting' });
-  if (host.cordonedSinceMs !== undefined) found = addMisfit(found, { rule: 'cordoned' });
+  if (host.cordonedSinceMs !== undefined && !isGoingBackTo(vm, host)) found = addMisfit(found, { rule: 'cordoned' });
   if (requireLabels.length > 0) {
     const labels = hostLabels(host);
     const has = (key: string, value: string) => Object.hasOwn(labels, key) && labels[key] === value;
@@ -238,6 +247,8 @@ function hostMisfits({ vm, isFenced, requireLabels }: Needs, host: Host): Misfit
   }
   const network = networkMisfit(vm, facts);
   if (network !== undefined) found = addMisfit(found, network);
+  const lacks = lacksOn(host, vm);
+  if (lacks !== undefined) found = addMisfit(found, { rule: 'needs', lacks });
   const boot = bootOf(vm.spec.source);
   const qemu = (boot && qemuProblem(facts.qemu, boot, vm.identity)) ?? cpuProblem(facts.processor, vm.spec.cpu);
   if (qemu !== undefined) found = addMisfit(found, { rule: 'qemu', ...qemu });
@@ -463,6 +474,7 @@ const LASTING_RULES: ReadonlySet<Misfit['rule']> = new Set<Misfit['rule']>([
   'features',
   'device',
   'qemu',
+  'needs',
   'near',
   'data',
   'pool',

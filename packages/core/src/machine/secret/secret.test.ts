@@ -7,9 +7,16 @@ import { departureNotes } from '../../notes/host.ts';
 import { applyConfState } from '../apply.ts';
 import { checkInvariants } from '../invariants.ts';
 import { SampleCluster, sampleSpec } from '../sample.ts';
-import { arbitrarySecretCommand, sampleRecipient, sampleSecret, sampleWraps } from '../test-arbitrary-secrets.ts';
+import {
+  arbitrarySecretCommand,
+  sampleCarry,
+  sampleRecipient,
+  sampleSecret,
+  sampleWraps,
+} from '../test-arbitrary-secrets.ts';
 import { isConfined } from '../user/guarded.ts';
 import { warningsOf } from '../warning/warnings.ts';
+import { isCarried, mayCarry, sourcesToRead } from './carried.ts';
 import { neededKeys, secretsToRewrap } from './readers.ts';
 import { secretUses } from './uses.ts';
 
@@ -73,7 +80,8 @@ t.test('after any history, one round gives wraps to exactly the readers', async 
         settle();
         deepStrictEqual(work(), []);
         for (const { name, hosts, wraps } of state.table('secret').all()) {
-          const runsOn = state.vm(name.replace('pw', 'web'))?.assignment?.hostId;
+          const runsOn = state.vm(name.startsWith('_carried.') ? 'carrier' : name.replace('pw', 'web'))?.assignment
+            ?.hostId;
           const ids = [1, 2, 3, 4].filter(
             (id) => id < 3 || id === runsOn || hosts === 'all' || hosts.includes(`n${id}`),
           );
@@ -195,4 +203,70 @@ t.test('each backup target that opens secrets gets a wrap, beside the recovery k
   t.strictSame(keys(), ['recovery', 'near']);
   cluster.apply({ type: 'backupTargetSet', name: 'near', files: {}, recipient: null });
   t.strictSame(keys(), ['recovery']);
+});
+
+const KEY = '/run/agenix/key';
+
+/** The VM `wiki` on n1, with a credential, a share of sops-nix and a share of other data. */
+function carryingLab() {
+  const made = lab();
+  const size = { vcpu: 1, memoryMib: 64 };
+  const places = [
+    { type: 'share', path: '/run/secrets/wiki/', mountPoint: '/keys', readOnly: true },
+    { type: 'share', path: '/srv/films', mountPoint: '/films', readOnly: true },
+  ] as const;
+  const prebuilt = { ...size, places: [...places], guest: { credentials: [{ name: 'key', path: KEY }] } };
+  const source = { kind: 'flake', ref: `/nix/store/${'0'.repeat(32)}-wiki`, attribute: 'wiki', prebuilt } as const;
+  made.cluster.create('wiki', { source, ...size, carrySecrets: true });
+  made.cluster.assign('wiki', 1);
+  return {
+    ...made,
+    wiki: () => there(made.state.vm('wiki')),
+    copy: () => made.state.table('secret').get('_carried.uid-wiki'),
+  };
+}
+
+t.test('only the own host of a VM seals its files, and the copy ends with the option or the VM', async (t) => {
+  const { cluster, state, wiki, copy } = carryingLab();
+  t.same(
+    [KEY, '/run/secrets/wiki', '/srv/films'].map((path) => mayCarry(wiki(), path)),
+    [true, true, false],
+  );
+  t.notOk(isCarried(state, wiki(), KEY));
+  t.notOk(cluster.apply(sampleCarry(state, 'wiki', 3)).ok);
+  t.notOk(cluster.apply(sampleCarry(state, 'wiki', 1, [4])).ok, 'no server could open it');
+  const first = sampleCarry(state, 'wiki', 1, [1, 2, 4]);
+  t.ok(cluster.apply(first).ok);
+  t.notOk(cluster.apply(first).ok, 'an outdated reading');
+  t.same([isCarried(state, wiki(), KEY), isCarried(state, wiki(), '/run/secrets/wiki')], [true, false]);
+  t.same(
+    copy()?.wraps.map(({ hostId }) => hostId),
+    [1, 2],
+  );
+  const { spec } = wiki();
+  const { carrySecrets: _, ...without } = spec;
+  cluster.apply({ type: 'vmUpdate', name: 'wiki', rebuild: false, spec: without });
+  t.same([copy(), wiki().carried], [undefined, undefined]);
+  t.notOk(cluster.apply(sampleCarry(state, 'wiki', 1)).ok);
+  cluster.apply({ type: 'vmUpdate', name: 'wiki', rebuild: false, spec });
+  t.ok(cluster.apply(sampleCarry(state, 'wiki', 1)).ok);
+  cluster.apply({ type: 'vmDelete', name: 'wiki' });
+  t.equal(copy(), undefined);
+  t.same(checkInvariants(state), []);
+});
+
+t.test('a start elsewhere waits for each source, and an agent cannot ask for further files', async (t) => {
+  const { cluster, state, wiki } = carryingLab();
+  cluster.apply(sampleCarry(state, 'wiki', 1, [1, 2]));
+  t.match(secretBlocker(state, wiki(), 2), { message: /until n1 has read/ });
+  cluster.apply({ ...sampleCarry(state, 'wiki', 1, [1, 2]), asked: sourcesToRead(state, wiki(), 1) });
+  t.equal(secretBlocker(state, wiki(), 2), undefined);
+  t.match(secretBlocker(state, wiki(), 3), { message: /until a server gives/ });
+  const evaluated = { vcpu: 1, memoryMib: 64, guest: { credentials: [{ name: 'more', path: '/etc/shadow' }] } };
+  const readsMore = (hostId: number, agentId?: number) => {
+    const status = { ...wiki().status, evaluated, currentRunner: '/nix/store/runner', agentId };
+    const vm = { ...wiki(), status, assignment: { ...there(wiki().assignment ?? undefined), hostId } };
+    return sourcesToRead(state, vm, 1).some(({ path }) => path === '/etc/shadow');
+  };
+  t.same([readsMore(2), readsMore(3), readsMore(2, 3)], [true, false, false]);
 });

@@ -80,6 +80,8 @@ export class VmIndexes implements Loads {
   readonly #unassignedWithData = new Set<string>();
   readonly #moving = new Set<string>();
   readonly #unstarted = new Set<string>();
+  readonly #withSetup = new Set<string>();
+  readonly #withWayBack = new Set<string>();
   readonly #protected = new Set<string>();
   readonly #withVolumes = new Set<string>();
   readonly #unreplicated = new Set<string>();
@@ -182,6 +184,16 @@ export class VmIndexes implements Loads {
   /** Names of VMs that are protected against deletion, in no particular order. */
   get protectedVms(): ReadonlySet<string> {
     return this.#protected;
+  }
+
+  /** Names of VMs with a `setup`, in no particular order. */
+  get withSetup(): ReadonlySet<string> {
+    return this.#withSetup;
+  }
+
+  /** Names of VMs with a `wayBack`, in no particular order. */
+  get withWayBack(): ReadonlySet<string> {
+    return this.#withWayBack;
   }
 
   /** Names of VMs that a move has stopped and that have not started since, in no particular order. */
@@ -468,6 +480,8 @@ export class VmIndexes implements Loads {
     if (waitsForHost(vm)) this.#waiting.add(vm.name);
     if (vm.assignment === null && (vm.volumes ?? vm.home) !== undefined) this.#unassignedWithData.add(vm.name);
     if (vm.stoppedOn !== undefined) this.#unstarted.add(vm.name);
+    if (vm.setup !== undefined) this.#withSetup.add(vm.name);
+    if (vm.wayBack !== undefined) this.#withWayBack.add(vm.name);
     if (vm.protected === true) this.#protected.add(vm.name);
     if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#reserveDisk(vm, id, 1);
     if (vm.assignment === null) return;
@@ -534,6 +548,8 @@ export class VmIndexes implements Loads {
     this.#waiting.delete(vm.name);
     if (vm.assignment === null) this.#unassignedWithData.delete(vm.name);
     this.#unstarted.delete(vm.name);
+    if (vm.setup !== undefined) this.#withSetup.delete(vm.name);
+    if (vm.wayBack !== undefined) this.#withWayBack.delete(vm.name);
     if (vm.protected === true) this.#protected.delete(vm.name);
     if (vm.replication !== undefined) for (const id of vm.replication.hostIds) this.#reserveDisk(vm, id, -1);
     if (vm.assignment === null) return;

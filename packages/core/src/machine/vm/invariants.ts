@@ -11,6 +11,7 @@ import type { Vm } from '../../model/vm/vm.ts';
 import { hasOwnCode } from '../../model/volume/vm-data.ts';
 import { checkVmAddresses } from '../network/invariants.ts';
 import { Owners } from '../owners.ts';
+import { isGoingBackTo } from '../placement/fit.ts';
 import { checkVmPlacement } from '../placement/invariants.ts';
 import { checkSetStep } from '../set/invariants.ts';
 import { vmSlot, waitsForHost } from '../state/indexes.ts';
@@ -291,7 +292,7 @@ function checkArrival(
     checkVmPlacement(state, vm, host, found);
     checkAssignedVolumes(state, vm, host, found);
   }
-  if (host.cordonedSinceMs !== undefined && formerLoad === undefined)
+  if (host.cordonedSinceMs !== undefined && formerLoad === undefined && !isGoingBackTo(vm, host))
     found.push(`${vm.name} was assigned to ${host.name}, which is cordoned`);
   if (host.restarting !== undefined) found.push(`${vm.name} was assigned to ${host.name}, which is restarting`);
   if (!host.reachable || host.membership === 'leaving' || host.membership === 'joining') {

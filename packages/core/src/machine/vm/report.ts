@@ -19,6 +19,7 @@ import type { Entry } from '../kind.ts';
 import { finishMove } from '../move/move.ts';
 import { giveUp } from '../move/moving.ts';
 import { withStartSeen } from '../move/starts.ts';
+import { followWayBack } from '../move/way-back.ts';
 import { settleFormerAddresses } from '../network/address-release.ts';
 import { withRunningLinks } from '../network/running-links.ts';
 import { builtOverQuotaText, growthExcesses } from '../project/quota.ts';
@@ -258,6 +259,7 @@ export function applyVmReport(tx: Transaction, command: VmCommand<'vmReport'>): 
     updateDataPlaces(tx, report.name);
     growDeclared(tx, report.name);
     settleFormerAddresses(tx, report.name);
+    followWayBack(tx, report.name);
     changed = true;
   }
   return changed ? done() : unchanged();

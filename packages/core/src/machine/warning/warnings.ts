@@ -381,6 +381,11 @@ export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning
   if (reason === KEYS_PENDING) found.push(warning(vm, 'keys', KEYS_PENDING, message));
   if (vm.status.foreignRunner !== undefined)
     found.push(warning(vm, 'runner', 'ForeignRunner', `it ${foreignRunnerText(vm.name)}`));
+  for (const host of vm.status.evaluated?.taps === undefined ? [] : state.hosts()) {
+    const tap = host.unmetNeeds?.taps.find(({ uid }) => uid === vm.uid);
+    if (tap !== undefined)
+      found.push(warning(vm, `tap/${host.name}`, 'TapUnconnected', `on ${host.name}, ${tap.message}`));
+  }
   if (vm.status.clockNotSet === true) {
     const late = `its clock may be behind, because its guest agent did not set it after a pause: see \`n3xctl vm show ${vm.name}\``;
     found.push(warning(vm, 'clock', 'ClockNotSet', late));

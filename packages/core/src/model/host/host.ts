@@ -10,6 +10,7 @@ import { sourceRefsSchema } from '../cluster/sources.ts';
 import { deploySchema } from '../deploy/deploy.ts';
 import { processorSchema } from '../move/live.ts';
 import { annotationsSchema, type Labels, labelsSchema, nameSchema, nixSystemSchema } from '../names.ts';
+import { unmetNeedsSchema } from '../needs/setup.ts';
 import { hostNetbootSchema } from '../netboot/boot-image.ts';
 import { BLOCKED_NETWORKS_MAX, BRIDGES_MAX, blockedNetworkSchema } from '../network/bridge.ts';
 import { trunkSchema } from '../network/trunk.ts';
@@ -258,6 +259,8 @@ export const hostSchema = z.strictObject({
   guestsOff: z.literal(true).optional(),
   /** The guests with claims that n3x has handed back on it, while they are in `facts.unmanaged`. */
   released: z.array(releasedGuestSchema).optional(),
+  /** Absent if it has all that guests need. */
+  unmetNeeds: unmetNeedsSchema.optional(),
   /** Set while its state is known to differ from the state of others. */
   divergence: divergenceSchema.optional(),
   /** Set while a command of its workers or controllers keeps being refused. */

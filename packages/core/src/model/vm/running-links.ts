@@ -12,7 +12,11 @@ export function runningLinksOf({ runningLinks, assignment, status }: Vm): Runnin
  */
 export function asRunning(vm: Vm): Vm {
   const links = runningLinksOf(vm);
-  if (links === undefined) return vm;
+  return links === undefined ? vm : withLinks(vm, links);
+}
+
+/** The VM as it would be with these links. */
+export function withLinks(vm: Vm, links: RunningLinks): Vm {
   const { interfaces, interfaceNames, macs, addresses, seenAddresses, ports } = links;
   const { spec, status } = vm;
   const running = { ...vm, allocation: { ...vm.allocation, interfaceNames, macs, addresses }, seenAddresses };

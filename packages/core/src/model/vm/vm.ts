@@ -9,6 +9,7 @@ import { collectionMarkSchema } from '../collection/collection.ts';
 import { arrivalSchema, bootStateSchema } from '../move/live.ts';
 import { moveFailureSchema, movingSchema } from '../move/move.ts';
 import { annotationsSchema, labelsSchema, nameSchema } from '../names.ts';
+import { setupSchema } from '../needs/setup.ts';
 import {
   allocatedAddressSchema,
   FORMER_ADDRESSES_MAX,
@@ -449,6 +450,12 @@ export const vmSchema = z.strictObject({
   moving: movingSchema.optional(),
   /** Id of the host on which it ran until a move stopped it, until it starts again; see `machine/move/starts.ts`. */
   stoppedOn: z.int().min(1).optional(),
+  /** The host that a move has taken it from, until it is ready on the next one; see `machine/move/way-back.ts`. */
+  wayBack: z.strictObject({ hostId: z.int().min(1), generation: z.int() }).optional(),
+  /** The hosts on which it did not come up after a move, at this generation. Only a user moves it there again. */
+  failedOn: z.strictObject({ hostIds: z.array(z.int().min(1)), generation: z.int() }).optional(),
+  /** What the configuration of a host gives its guest. Absent if the guest needs nothing of that kind. */
+  setup: setupSchema.optional(),
   /** Why the last move failed; absent when it succeeded. */
   moveFailure: moveFailureSchema.optional(),
   /** How its last live migration ended. */

@@ -5,7 +5,7 @@
  * - `host`: it may be the host's, such as a media library. n3x takes it only by its name.
  * - `system`: a directory of the host's system, which is never a volume.
  * - `journal`: the guest's log, which stays on the host where it was written.
- * - `secrets` and `store`: each host provides its own.
+ * - `secrets` and `store`: each host provides its own, unless n3x carries the secrets.
  */
 
 import { type DataPlace, isBelow, isInVmDirectory, isOnDisk } from './data-place.ts';

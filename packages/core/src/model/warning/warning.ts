@@ -57,6 +57,7 @@ export const WARNING_CODES = {
   VmFailed: 'error',
   VmUnhealthy: 'error',
   VmLost: 'error',
+  TapUnconnected: 'error',
   VmEmulated: 'warning',
   ForeignRunner: 'warning',
   DataUnprotected: 'warning',

@@ -2,7 +2,7 @@
 
 import { type Declaration, firstDuplicate, isNamedInProject } from '@n3x/core/api/collection-routes';
 import { FLAKE_COLLECTIONS_MAX } from '@n3x/core/api/flake-content';
-import { nixName, nixString } from '@n3x/core/guest/nix-text';
+import { nixName, nixString } from '@n3x/core/base/nix-text';
 import { collectionNameSchema, DECLARED_MAX } from '@n3x/core/model/collection/collection';
 import { isHeadOf } from '@n3x/core/model/follow/flake-origin';
 import { imageNameFor } from '@n3x/core/model/image/image';

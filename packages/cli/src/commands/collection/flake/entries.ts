@@ -2,7 +2,7 @@
  * Converts between the entries of a flake option and the arguments of its flag. An entry is one item of a list or
  * attribute set, such as one volume. Its "text" is the argument of one flag, such as one `--volume`.
  */
-import { nixName } from '@n3x/core/guest/nix-text';
+import { nixName } from '@n3x/core/base/nix-text';
 import { UsageError } from '../../../sdk/errors/usage-error.ts';
 import { type EntryKind, type FlakeOption, isRecord, type Values, withOptionNames } from './option-types.ts';
 

@@ -5,7 +5,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Declaration } from '@n3x/core/api/collection-routes';
-import { nixName } from '@n3x/core/guest/nix-text';
+import { nixName } from '@n3x/core/base/nix-text';
 import { SOURCE_ROLES } from '@n3x/core/model/vm/built';
 import { withoutDefaults } from '../../../output/without-defaults.ts';
 import { UsageError } from '../../../sdk/errors/usage-error.ts';

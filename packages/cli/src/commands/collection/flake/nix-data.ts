@@ -2,7 +2,7 @@
  * Formats plain data as Nix code for people to edit. Every string becomes a string literal, whatever its name or
  * content.
  */
-import { nixName, nixString } from '@n3x/core/guest/nix-text';
+import { nixName, nixString } from '@n3x/core/base/nix-text';
 import { isRecord } from './option-types.ts';
 
 /** Maximum length of a list or set on one line, including its indentation. */

@@ -3,9 +3,9 @@
 import { createHash } from 'node:crypto';
 import { mkdir, readdir, readFile, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { expression, nixString } from '@n3x/core/base/nix-text';
 import { configurationPath, findGuest, guestName } from '@n3x/core/guest/flake-guest';
 import { writeFlake } from '@n3x/core/guest/flake-writer';
-import { expression, nixString } from '@n3x/core/guest/nix-text';
 import type { NixSystem } from '@n3x/core/model/names';
 import { NEWEST_HARDWARE } from '@n3x/core/model/vm/hardware-revision';
 import type { Allocation, InlineSource, VmSpec } from '@n3x/core/model/vm/vm';

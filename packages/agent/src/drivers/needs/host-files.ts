@@ -1,0 +1,64 @@
+/** Looks for the files that guests need, and reads the overrides of their units. */
+
+import { join } from 'node:path';
+import { type Override, overrideSchema } from '@n3x/core/model/needs/setup';
+import type { FoundNeeds, NeedsOrder } from '@n3x/core/ports/needs';
+import { realpath, stat } from '../../base/disk.ts';
+import { namesIn, readIfThere } from '../../base/files.ts';
+import { isVacant } from '../microvm/place-state.ts';
+
+/** The settings that give a guest something. microvm.nix's own drop-ins have none of them. */
+const GIVING =
+  /^\s*(ExecStartPre|ExecStartPost|(?:Load|Set)Credential(?:Encrypted)?|ImportCredential|EnvironmentFile|SupplementaryGroups|AmbientCapabilities|DeviceAllow|NetworkNamespacePath|Bind(?:ReadOnly)?Paths)\s*=\s*(\S.*)$/gm;
+const SCRIPT_BYTES_MAX = 65_536;
+
+export async function findPaths(paths: readonly string[]): Promise<FoundNeeds['paths']> {
+  const stateOf = async (path: string): Promise<FoundNeeds['paths'][string]> => {
+    const found = await stat(path);
+    return found.isDirectory() && (await isVacant(await realpath(path))) ? 'empty' : 'filled';
+  };
+  // What n3xd cannot reach, a guest cannot either.
+  const states = await Promise.all(paths.map((path) => stateOf(path).catch(() => 'missing' as const)));
+  return Object.fromEntries(paths.map((path, at) => [path, states[at] ?? 'missing']));
+}
+
+/** Whether a command, or the script that it runs, names one of the taps. */
+async function namesTap(command: string, taps: readonly string[]): Promise<boolean> {
+  const program = /^[-@:+!"']*(\/[^\s"']+)/.exec(command)?.[1];
+  const size = program === undefined ? undefined : (await stat(program).catch(() => undefined))?.size;
+  const script =
+    program !== undefined && size !== undefined && size <= SCRIPT_BYTES_MAX ? await readIfThere(program) : '';
+  return `${command} ${script}`.split(/[^\w.-]+/).some((word) => taps.includes(word));
+}
+
+async function overridesIn(text: string, unit: Override['unit'], taps: readonly string[]): Promise<Override[]> {
+  const found: Override[] = [];
+  for (const [, key = '', value = ''] of text.matchAll(GIVING)) {
+    if (key.startsWith('Exec') && (await namesTap(value, taps))) continue;
+    const credential =
+      key === 'LoadCredential' && overrideSchema.safeParse({ unit, key, credential: value.trim() }).data;
+    found.push(credential || { unit, key });
+  }
+  return found;
+}
+
+/** `directories` have the host's units. */
+export async function findOverrides(
+  directories: readonly string[],
+  { units }: NeedsOrder,
+): Promise<FoundNeeds['overrides']> {
+  const all: Record<string, Override[]> = {};
+  for (const { vm, taps } of units) {
+    const found: Override[] = [];
+    for (const unit of overrideSchema.shape.unit.options) {
+      for (const folder of directories.map((one) => join(one, `${unit}@${vm}.service.d`))) {
+        for (const name of (await namesIn(folder))
+          .filter((one) => one.endsWith('.conf') && !one.includes('n3x'))
+          .sort())
+          found.push(...(await overridesIn((await readIfThere(join(folder, name))) ?? '', unit, taps)));
+      }
+    }
+    all[vm] = [...new Map(found.map((one) => [JSON.stringify(one), one])).values()];
+  }
+  return all;
+}

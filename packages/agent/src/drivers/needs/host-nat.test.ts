@@ -1,0 +1,56 @@
+import t from 'tap';
+import { natIn } from './host-nat.ts';
+
+const table = (name: string, ...chains: string[]) => `table ${name} {\n${chains.join('\n')}\n}\n`;
+const chain = (name: string, ...rules: string[]) =>
+  `\tchain ${name} {\n${rules.map((one) => `\t\t${one}\n`).join('')}\t}`;
+
+t.test('it finds the sources of NAT in each usual form', async (t) => {
+  for (const [what, ruleset, nat] of [
+    [
+      'interfaces',
+      table('ip nixos-nat', chain('post', 'iifname { "br0", "vm-*" } oifname "eno1" masquerade')),
+      ['br0', 'vm-*'],
+    ],
+    [
+      'subnets',
+      table('ip nat', chain('post', 'ip saddr 10.0.0.0/24 oifname "eno1" snat to 192.0.2.1')),
+      ['10.0.0.0/24'],
+    ],
+    [
+      'iptables',
+      table(
+        'ip nat',
+        chain('nixos-nat-pre', 'iifname "br0" counter meta mark set 0x1'),
+        chain('nixos-nat-post', 'oifname "eno1" meta mark 0x00000001 counter masquerade'),
+      ),
+      ['br0'],
+    ],
+    [
+      'networkd',
+      table(
+        'ip io.systemd.nat',
+        '\tset masq_saddr {\n\t\ttype ipv4_addr\n\t\tflags interval\n\t\telements = { 10.1.0.0/24,\n 10.2.0.0/24 }\n\t}',
+        chain('postrouting', 'ip saddr @masq_saddr masquerade'),
+      ),
+      ['10.1.0.0/24', '10.2.0.0/24'],
+    ],
+    ['everything', table('inet nat', chain('post', 'oifname "eno1" masquerade')), ['*']],
+    [
+      "Docker's",
+      table('ip nat', chain('POSTROUTING', 'ip saddr 172.17.0.0/16 oifname != "docker0" masquerade')),
+      ['172.17.0.0/16'],
+    ],
+    ['a port forward', table('ip nat', chain('post', 'ct status dnat masquerade', 'ip daddr 10.0.0.2 masquerade')), []],
+    ["n3x's own", table('inet n3x', chain('out', 'masquerade')), []],
+  ] as const)
+    t.same(natIn(ruleset), { nat, filters: false }, what);
+});
+
+t.test('only a firewall for routed packets counts as a filter', async (t) => {
+  const hook = (name: string) =>
+    table('inet fw', chain(name, `type filter hook ${name} priority filter; policy drop;`));
+  t.equal(natIn(hook('forward')).filters, true);
+  t.equal(natIn(hook('input')).filters, false);
+  t.equal(natIn(table('ip filter', chain('ts-forward', 'ip saddr 100.64.0.0/10 drop'))).filters, false);
+});
