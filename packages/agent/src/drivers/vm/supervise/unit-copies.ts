@@ -9,6 +9,7 @@ import { dirname, join, relative } from 'node:path';
 import { isBelow } from '@n3x/core/model/volume/data-place';
 import { realpath, stat } from '../../../base/disk.ts';
 import { namesIn, unlessMissing } from '../../../base/files.ts';
+import { isInMemory } from '../../../base/in-memory.ts';
 import { unitCredential } from '../../../secrets/carried-files.ts';
 import type { GuestCopy } from '../../../secrets/guest-copies.ts';
 
@@ -27,10 +28,10 @@ async function nearestFolder(path: string): Promise<string> {
 /** The lines that cover a folder, and bring back all its entries but `replaced`. */
 async function coverLines(folder: string, replaced: ReadonlySet<string>): Promise<string[]> {
   const { mode, uid, gid } = await stat(folder);
-  // It is read-only, so that no image of the guest can be created in memory.
-  const lines = [
-    `TemporaryFileSystem=${quoted(`${folder}:ro,mode=${(mode & 0o777).toString(8)},uid=${uid},gid=${gid}`)}`,
-  ];
+  // No image of the guest may be created in memory instead of on a disk. But QEMU's virtiofsd needs a folder in /run.
+  const access = (await isInMemory(folder)) ? 'rw' : 'ro';
+  const options = `${access},mode=${(mode & 0o777).toString(8)},uid=${uid},gid=${gid}`;
+  const lines = [`TemporaryFileSystem=${quoted(`${folder}:${options}`)}`];
   for (const name of await namesIn(folder)) {
     const path = join(folder, name);
     const real = await unlessMissing(realpath(path), 'ELOOP');
