@@ -178,6 +178,11 @@ export async function benchFolders(): Promise<Figure[]> {
     { type: 'ext4', files: 10 * files },
   ];
   const figures: Figure[] = [];
-  for (const one of cases) figures.push(...(await measure(one)));
+  for (const one of cases) {
+    const measured = await measure(one);
+    // The last case takes longer than all others together.
+    for (const { name, value, unit } of measured) process.stderr.write(`${name}: ${value} ${unit}\n`);
+    figures.push(...measured);
+  }
   return figures;
 }
