@@ -30,7 +30,7 @@ const FOREIGN: Readonly<Record<string, readonly string[]>> = {
     'network/shaping.ts',
     'network-driver.ts',
     'other-firewalls.ts',
-    'host-nat.ts',
+    'host-firewall.ts',
     'name-server.ts',
     'guest-port.ts',
   ],

@@ -15,6 +15,7 @@ import { benchAging } from './aging.ts';
 import { benchApply } from './apply.ts';
 import { benchBackups } from './backups.ts';
 import { benchBoot } from './boot.ts';
+import { benchCarried } from './carried.ts';
 import { benchCommits } from './commits.ts';
 import { benchCopying } from './copying.ts';
 import { benchCosts } from './costs.ts';
@@ -102,6 +103,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   metrics: benchMetrics,
   names: benchNames,
   networks: benchNetworks,
+  carried: benchCarried,
   limits: benchGuestLimits,
   placement: benchPlacement,
   placing: benchPlacing,

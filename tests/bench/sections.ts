@@ -59,6 +59,11 @@ export const SECTIONS = {
     title: 'Networks of VMs',
     about: 'Guests are network namespaces. "By hand" is the same bridge and VXLAN without a firewall. Medians of 15.',
   },
+  carried: {
+    title: 'Carried networks',
+    about:
+      'An emulated guest moves away from its origin five times, while each host pings it every 20 ms. The time runs from the first frame that it sends on its new host.',
+  },
   limits: {
     title: 'Rules that keep guests from their host',
     about:

@@ -3,5 +3,5 @@ import t from 'tap';
 import { holds } from '../holds.ts';
 
 t.test('a guest gets what it needs on each host, or does not go there', async (t) => {
-  holds(t, 'needs', ['default'], { startsAway: 1, refusingHosts: 1 }, 30_000);
+  holds(t, 'needs', ['default'], { startsAway: 1, refusingHosts: 1, vpnPaths: 2 }, 30_000);
 });

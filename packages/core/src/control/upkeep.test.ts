@@ -338,6 +338,22 @@ t.test('a VM that does not come up goes back, and the drain says why', async (t)
   goesBack('unhealthy');
 });
 
+t.test('a drain is not complete while a VM may still go back', async (t) => {
+  for (const isMigrated of [false, true]) {
+    const lab = onN1('a');
+    const epoch = must(lab.state.vm('a')?.assignment).epoch;
+    if (isMigrated) lab.cluster.apply({ type: 'vmMove', name: 'a', uid: 'a', epoch, cause: 'migrate', targetId: 3 });
+    lab.drain('n1');
+    lab.move('a');
+    lab.report('a', 'starting', { pid: 7 });
+    lab.lead();
+    t.equal(lab.state.host(1)?.drain?.outcome, undefined);
+    lab.report('a', 'running', { pid: 7 });
+    lab.lead();
+    t.equal(lab.state.host(1)?.drain?.outcome, 'drained');
+  }
+});
+
 t.test('a VM that was not ready before does not go back, and holds up the drain', async (t) => {
   const lab = onN1('a');
   lab.report('a', 'unhealthy');
@@ -357,18 +373,22 @@ t.test('a VM that was not ready before does not go back, and holds up the drain'
   t.equal(drain().outcome, 'drained');
 });
 
-t.test('a guest that crashes, was not running, or is stopped by its user holds up no drain', async (t) => {
-  const lab = onN1('crashes', 'down', 'stopped');
-  lab.report('down', 'failed', NO_START);
-  lab.drain('n1');
-  for (const name of lab.moving) lab.move(name);
-  lab.report('crashes', 'failed', { reason: 'Exited' });
-  lab.report('down', 'failed', NO_START);
-  lab.report('stopped', 'failed', NO_START);
-  lab.cluster.apply({ type: 'vmSetPower', name: 'stopped', power: 'stopped' });
-  lab.lead();
-  t.equal(lab.state.host(1)?.drain?.outcome, 'drained');
-});
+t.test(
+  'a guest that crashes after it was unhealthy, was not running, or is stopped by its user holds up no drain',
+  async (t) => {
+    const lab = onN1('crashes', 'down', 'stopped');
+    lab.report('crashes', 'unhealthy');
+    lab.report('down', 'failed', NO_START);
+    lab.drain('n1');
+    for (const name of lab.moving) lab.move(name);
+    lab.report('crashes', 'failed', { reason: 'Exited' });
+    lab.report('down', 'failed', NO_START);
+    lab.report('stopped', 'failed', NO_START);
+    lab.cluster.apply({ type: 'vmSetPower', name: 'stopped', power: 'stopped' });
+    lab.lead();
+    t.equal(lab.state.host(1)?.drain?.outcome, 'drained');
+  },
+);
 
 t.test('a host on which a moved VM fails gets no other running VM', async (t) => {
   const lab = onN1('a', 'b', 'c');

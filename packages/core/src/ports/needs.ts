@@ -12,23 +12,38 @@ export interface HostLink extends Pick<Attachment, 'vlan' | 'portVlans' | 'isIso
   /** `guest`: it leads to a container, or nowhere. `uplink`: it leads to other machines. */
   readonly kind: 'tap' | 'bridge' | 'guest' | 'uplink';
   readonly isUp: boolean;
+  /** Set if it has no link layer, like that of WireGuard or Tailscale. Its routes do not say to which peer they lead. */
+  readonly isTunnel?: true;
   readonly mtu: number;
   readonly master?: string;
   /** Its lasting addresses, with their prefixes. */
   readonly addresses: readonly string[];
 }
 
+/** What a host's own firewall does to the packets of guests. */
+export interface HostFirewall {
+  /** The sources for which it has NAT: subnets, ranges and names of links, which may end in `*`. */
+  readonly nat: readonly string[];
+  /** Whether it drops some of what the host routes. */
+  readonly filters: boolean;
+  /**
+   * The tables that drop forwarded packets by default, each with the links that its rules name. One that `judgesBridges`
+   * also drops what only crosses a bridge.
+   */
+  readonly barriers?: readonly {
+    readonly table: string;
+    readonly links: readonly string[];
+    readonly judgesBridges: boolean;
+  }[];
+}
+
 /** The networks of a host, without what n3x has made. */
-export interface HostLinks {
+export interface HostLinks extends HostFirewall {
   readonly links: readonly HostLink[];
   /** Without default routes, and without those that come with an address. */
   readonly routes: readonly { readonly to: string; readonly link: string; readonly via?: string }[];
   /** The IPv4 neighbours with one of the order's `neighbours`. */
   readonly neighbours: readonly { readonly address: string; readonly mac: string; readonly link: string }[];
-  /** The sources for which its firewall has NAT: subnets, ranges and names of links, which may end in `*`. */
-  readonly nat: readonly string[];
-  /** Whether its firewall drops some of what it routes. */
-  readonly filters: boolean;
 }
 
 /** What a host has found for an order. */
@@ -100,9 +115,8 @@ export interface NeedsOrder {
   readonly paths: readonly string[];
   /** The VMs whose overrides to read. A setting that names one of its `taps` connects that, and does not count. */
   readonly units: readonly { readonly vm: string; readonly taps: readonly string[] }[];
+  /** Whether to read the links and the firewall. */
   readonly watchesLinks: boolean;
-  /** Whether to read the firewall too. */
-  readonly readsFirewall: boolean;
   /** MACs and addresses. */
   readonly neighbours: readonly string[];
   /** Absent until the worker has seen the links: the host then keeps what it has. */

@@ -4,6 +4,7 @@
  * evaluates the rules with its own code.
  */
 import type { LoopStatus } from '@n3x/core/loop/host-loop';
+import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { NetworkSpec } from '@n3x/core/model/network/network';
 import type { GuestSelector } from '@n3x/core/model/network/network-rule';
@@ -67,8 +68,8 @@ function* wrongConnections(host: ObservedHost, state: ClusterState, guest: Guest
   const to = state.vm(guest.name);
   const network = state.table('network').get(guest.network);
   if (to?.uid !== guest.uid || to.assignment?.hostId !== host.id || network === undefined) return;
-  // An update has removed this address before format 9, or between the guest's restart and the report of it.
-  if (!asRunning(to).allocation.addresses?.some(({ ipv4 }) => ipv4?.address === guest.address)) return;
+  // Before format 9, an update takes an address from a guest that has not restarted yet.
+  if (!inForce(state, 9) && !to.allocation.addresses?.some(({ ipv4 }) => ipv4?.address === guest.address)) return;
   for (const from of state.vms()) {
     const address = asRunning(from).allocation.addresses?.find((one) => one.network === guest.network)?.ipv4?.address;
     if (address === undefined || from === to) continue;

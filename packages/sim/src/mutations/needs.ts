@@ -16,6 +16,10 @@ export const NEEDS_MUTATIONS: readonly Mutation[] = [
     find: '[...planCancellations(state), ...planWaysBack(state, view)]',
     replace: 'planCancellations(state)',
   }),
+  bug('vpn-forgotten', 'hosts whose VPN is down take the path on which they still talk', NEEDS, {
+    find: "if (path.kind !== 'routed' || byHost.get(path.hostId)?.kind !== 'tunnel') byHost",
+    replace: 'byHost',
+  }),
   bug('two-gateways', 'the host of a guest is its gateway although its origin is up', NEEDS, {
     find: 'hasGateway: gateway.id === hostId,',
     replace: 'hasGateway: gateway.id === hostId || host.id === hostId,',

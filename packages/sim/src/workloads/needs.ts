@@ -1,14 +1,16 @@
-/** Simulates guests that need a credential and a NAT bridge of their host, and users who move them. */
+/** Simulates guests that need a credential and a NAT bridge of their host, and users who move them. The hosts share a VPN that fails often. */
 import type { Random } from '@n3x/core/base/random';
 import type { Command } from '@n3x/core/machine/command';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { type Vm, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import type { DriverPort } from '@n3x/core/ports/driver';
+import type { NeedsPort } from '@n3x/core/ports/needs';
 import { NeedsChecker } from '../checkers/needs.ts';
 import type { Trace } from '../trace/trace.ts';
 import type { WorldObserver } from '../world/observer.ts';
 import { needyNumber, SimulatedNeeds } from '../world/simulated-needs.ts';
+import { type HostInfo, withPaths } from '../world/simulated-vpn.ts';
 import type { Tampering } from '../world/tampering.ts';
 import type { World } from '../world/world.ts';
 import { type PickRandom, SimulatedUsers } from './asker.ts';
@@ -17,7 +19,9 @@ import type { WorkloadFeature } from './parts.ts';
 import { SNAPSHOT_USER } from './snapshot-users.ts';
 
 const GUEST_COUNT = 6;
-/** This guest does not come up on any host that a move brings it to, unless a complete drain bars its way back. */
+/** The VPN is up for this time in ms, and then down for as long. */
+const VPN_PHASE_MS = 5_000;
+/** This guest does not come up on any host that a move brings it to. */
 const HOMESICK = 'needy1';
 
 /** Returns the workload, by name. `next` is what the ordinary clients do meanwhile. */
@@ -43,11 +47,16 @@ export class NeedsFeature implements WorkloadFeature {
   readonly observer: WorldObserver = {
     acting: (host, action) => this.checker.acting(host, action),
     vm: (host) => this.#machineOf(host.id).look(),
-    stopped: (host, kind) => this.#machineOf(host.id).detach(kind),
+    stopped: (host, kind) => {
+      this.#daemons.delete(host.id);
+      this.#machineOf(host.id).detach(kind);
+    },
   };
   readonly #world: () => World;
   readonly #random: Random;
   readonly #machines = new Map<number, SimulatedNeeds>();
+  /** By host id: how to pass an input to its present daemon, and what that has learned at its start. */
+  readonly #daemons = new Map<number, { deliver: (input: HostInfo) => void; info?: HostInfo }>();
   #isFinished = false;
 
   constructor(world: () => World, random: Random) {
@@ -70,13 +79,26 @@ export class NeedsFeature implements WorkloadFeature {
   around(inner: Tampering): Tampering {
     return {
       ...inner,
+      input: (host, given) => {
+        const daemon = this.#daemons.get(host.id);
+        const isFirst = given.type === 'hostInfo' && daemon !== undefined && daemon.info === undefined;
+        if (isFirst) daemon.info = given;
+        const input = isFirst ? withPaths(given, host.id, [], 'unknown') : given;
+        return inner.input?.(host, input) ?? [input];
+      },
       ports: (host, given, deliver) => {
-        const needs = this.#machineOf(host.id).attach((found) => deliver({ type: 'needsObserved', found }));
+        this.#daemons.set(host.id, { deliver });
+        const port = this.#machineOf(host.id).attach((found) => deliver({ type: 'needsObserved', found }));
+        const needs: NeedsPort = {
+          keep: (order) => {
+            this.checker.connecting(host, order.connections?.peers ?? []);
+            port.keep(order);
+          },
+        };
         const perform: DriverPort['perform'] = (token, action) => {
           const isHomesick = action.type === 'start' && action.vm.name === HOMESICK;
           const back = isHomesick ? host.loop?.state.vm(HOMESICK)?.wayBack?.hostId : undefined;
-          const isBarred = host.loop?.state.host(back)?.drain?.outcome === 'drained';
-          if (back === undefined || back === host.id || isBarred) return given.driver.perform(token, action);
+          if (back === undefined || back === host.id) return given.driver.perform(token, action);
           const outcome = { ok: false, reason: 'StartFailed', message: 'it misses its host', retriable: true } as const;
           this.#world().timeline.after(10, () => deliver({ type: 'driverDone', token, outcome }));
         };
@@ -86,7 +108,15 @@ export class NeedsFeature implements WorkloadFeature {
     };
   }
 
+  #switchVpn(vpn: 'up' | 'down'): void {
+    const ids = [...this.#machines.keys()].sort((a, b) => a - b);
+    for (const [id, { deliver, info }] of this.#daemons) if (info !== undefined) deliver(withPaths(info, id, ids, vpn));
+    if (this.#isFinished) return;
+    this.#world().timeline.after(VPN_PHASE_MS, () => this.#switchVpn(vpn === 'up' ? 'down' : 'up'));
+  }
+
   start(trace: Trace): void {
+    this.#world().timeline.after(VPN_PHASE_MS, () => this.#switchVpn('up'));
     new SimulatedUsers<Command>(this.#world(), this.#random, trace, {
       name: SNAPSHOT_USER,
       pauseMs: 400,

@@ -1,9 +1,10 @@
 /** Compares the links of carried networks with the wanted ones, and returns commands for the difference. */
 
 import type { Attachment } from '@n3x/core/model/needs/setup';
+import { contains, parseSubnet } from '@n3x/core/model/network/ip';
 import type { Cable, CarriedBridge, Connections, TapPlug } from '@n3x/core/ports/needs';
 import { isUp, type Link, PORT_MAC, VXLAN_PORT, vxlanSource, WITHOUT_ADDRESS } from '../network/links.ts';
-import { isIsolated, type Kernel, lastingAddresses, portVlansOf } from './host-links.ts';
+import { isIsolated, type Kernel, lastingAddresses, portVlansOf, type Route } from './host-links.ts';
 
 /** The first bytes of the MACs with which hosts reach guests, and of those with which they are their gateways. */
 export const REACHING_PREFIX = '02:6e:34';
@@ -30,16 +31,31 @@ interface Routing {
   readonly flags?: string;
 }
 
+function routeText({ dst, table }: Pick<Route, 'dst' | 'table'>): string {
+  return table === undefined ? dst : `${dst} table ${table}`;
+}
+
+/** A route, and its copies in the tables that lead elsewhere. Tailscale's table comes before the main one. */
+function inTables({ routes }: Kernel, name: string, dst: string): string[] {
+  const range = parseSubnet(dst);
+  const tables = routes.flatMap((other) => {
+    const wider = other.table === undefined || other.dev === name ? undefined : parseSubnet(other.dst);
+    return range && wider && wider.prefix < range.prefix && contains(wider, range) ? [other.table] : [];
+  });
+  return [undefined, ...new Set(tables)].map((table) => routeText({ dst, table }));
+}
+
 function routingCommands(kernel: Kernel, name: string, link: Link | undefined, wanted: Routing): string[] {
   const { addresses = [], reaches, flags = '' } = wanted;
-  const routes = [...(wanted.routes ?? []), ...(reaches?.addresses.map((one) => `${one}/32`) ?? [])];
+  // The host's own configuration may add more to a link that has a tap's name.
+  const isOwn = name.startsWith('n3-');
+  const reached = reaches?.addresses.map((one) => `${one}/32`) ?? [];
+  const routes = [...(wanted.routes ?? []).flatMap((one) => (isOwn ? inTables(kernel, name, one) : one)), ...reached];
   const has = link === undefined ? [] : lastingAddresses(link);
-  const hasRoutes = link === undefined ? [] : kernel.routes.filter(({ dev }) => dev === name).map(({ dst }) => dst);
+  const hasRoutes = link === undefined ? [] : kernel.routes.filter(({ dev }) => dev === name).map(routeText);
   const isKnown = (address: string) =>
     link !== undefined &&
     kernel.neighbours.some(({ dst, dev, lladdr }) => dst === address && dev === name && lladdr === reaches?.mac);
-  // The host's own configuration may add more to a link that has a tap's name.
-  const isOwn = name.startsWith('n3-');
   return [
     ...hasRoutes.filter((one) => isOwn && !routes.includes(one)).map((one) => `route delete ${one} dev ${name}`),
     ...has.filter((one) => isOwn && !addresses.includes(one)).map((one) => `address delete ${one} dev ${name}`),

@@ -1,7 +1,7 @@
 /** Reads the links, routes and neighbours that a host has without n3x. */
 
 import { SETUP_MAX } from '@n3x/core/model/needs/setup';
-import type { HostLink, HostLinks, NeedsOrder } from '@n3x/core/ports/needs';
+import type { HostFirewall, HostLink, HostLinks, NeedsOrder } from '@n3x/core/ports/needs';
 import { z } from 'zod';
 import type { Exec } from '../../base/exec.ts';
 import { readIfThere } from '../../base/files.ts';
@@ -19,6 +19,8 @@ const routesSchema = z.array(
     gateway: z.string().optional(),
     type: z.string().optional(),
     protocol: z.string().optional(),
+    /** Absent for the main one. */
+    table: z.string().optional(),
   }),
 );
 const neighboursSchema = z.array(z.looseObject({ dst: z.string(), dev: z.string(), lladdr: z.string().optional() }));
@@ -107,6 +109,7 @@ async function describeLink(kernel: Kernel, link: Link): Promise<HostLink> {
     isUp: isUp(link),
     mtu,
     addresses: lastingAddresses(link),
+    ...(link['link_type'] === 'none' && { isTunnel: true }),
     ...(master && { master }),
     ...(vlan && { vlan }),
     ...(portVlans && { portVlans }),
@@ -120,7 +123,7 @@ export async function hostLinksOf(
   kernel: Kernel,
   order: NeedsOrder,
   mark: string,
-): Promise<Omit<HostLinks, 'nat' | 'filters'>> {
+): Promise<Omit<HostLinks, keyof HostFirewall>> {
   const own = [...kernel.links.values()].filter(
     ({ ifname = '', ifalias }) => !ifname.startsWith(LINK_PREFIX) && ifalias !== mark,
   );

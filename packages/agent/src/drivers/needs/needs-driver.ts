@@ -5,14 +5,14 @@
 
 import { describeError } from '@n3x/core/base/errors';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import type { Connections, FoundNeeds, HostLinks, NeedsOrder, NeedsPort } from '@n3x/core/ports/needs';
+import type { Connections, FoundNeeds, HostFirewall, NeedsOrder, NeedsPort } from '@n3x/core/ports/needs';
 import { type Exec, exec } from '../../base/exec.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { CARRIED_MARK } from '../network/links.ts';
 import { Connector } from './connector.ts';
 import { findOverrides, findPaths } from './host-files.ts';
+import { readFirewall } from './host-firewall.ts';
 import { hostLinksOf, readKernel } from './host-links.ts';
-import { readNat } from './host-nat.ts';
 
 /** Time in ms until the next look: while something is missing or fails, and otherwise. */
 const WAITING_MS = 5_000;
@@ -23,7 +23,7 @@ const MONITOR_MS = 24 * 3_600_000;
 const UNIT_DIRECTORIES = ['/etc/systemd/system', '/run/systemd/system'];
 
 const NO_LINKS: FoundLinks = { links: [], routes: [], neighbours: [], problems: {}, cables: [] };
-const NO_FIREWALL: Pick<HostLinks, 'nat' | 'filters'> = { nat: [], filters: false };
+const NO_FIREWALL: HostFirewall = { nat: [], filters: false };
 const NO_CONNECTIONS: Connections = {
   local: undefined,
   plugs: [],
@@ -35,7 +35,7 @@ const NO_CONNECTIONS: Connections = {
   hostId: 0,
 };
 
-type FoundLinks = Omit<FoundNeeds, 'tokens' | 'paths' | 'overrides' | 'nat' | 'filters'>;
+type FoundLinks = Omit<FoundNeeds, 'tokens' | 'paths' | 'overrides' | keyof HostFirewall>;
 
 export interface NeedsDriverOptions {
   /** Identifies this host for as long as it has its data directory. */
@@ -64,7 +64,7 @@ export class NeedsDriver implements NeedsPort {
   #timer: NodeJS.Timeout | undefined;
   #isGathering = false;
   /** What need not be read at the next look. An event outdates the links, and an order or {@link RESTING_MS} outdates all. */
-  #known: { links?: FoundLinks | undefined; firewall?: typeof NO_FIREWALL; readonly untilMs: number } = { untilMs: 0 };
+  #known: { links?: FoundLinks | undefined; firewall?: HostFirewall; readonly untilMs: number } = { untilMs: 0 };
 
   constructor(options: NeedsDriverOptions) {
     this.#options = options;
@@ -108,7 +108,7 @@ export class NeedsDriver implements NeedsPort {
     const known = this.#known;
     const network = known.links ?? (await this.#keepLinks(order));
     if (Object.keys(network.problems).length === 0) known.links = network;
-    known.firewall ??= order.readsFirewall ? await readNat(this.#exec) : NO_FIREWALL;
+    known.firewall ??= order.watchesLinks ? await readFirewall(this.#exec) : NO_FIREWALL;
     const paths = await this.#findPaths(order);
     const overrides = await findOverrides(UNIT_DIRECTORIES, order);
     const isWaiting = Object.values(paths).some((one) => one !== 'filled') || Object.keys(network.problems).length > 0;

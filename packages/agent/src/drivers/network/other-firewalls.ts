@@ -13,7 +13,7 @@ import { listBridges } from './lan-links.ts';
 import { call } from './programs.ts';
 
 /** With the module br_netfilter and these settings, the host's IP firewall also judges packets that only cross a bridge. */
-const BRIDGE_SYSCTLS = {
+export const BRIDGE_SYSCTLS = {
   ip: 'net.bridge.bridge-nf-call-iptables',
   ip6: 'net.bridge.bridge-nf-call-ip6tables',
 } as const;
@@ -25,7 +25,7 @@ const LOOSE_FILTER = /fib saddr (?:\. mark )?(?:oif|check)|rpfilter .*loose/;
  * Returns the tables whose forward chain drops by default, from the output of `nft list chains`. Each is `FAMILY NAME`,
  * as `nft list table` takes it.
  */
-function droppingTables(chains: string): string[] {
+export function droppingTables(chains: string): string[] {
   const found = new Set<string>();
   let table = '';
   for (const line of chains.split('\n')) {
@@ -54,7 +54,7 @@ function sysctlHindrance(harm: string, setting: string, chains: string): Hindran
   return { isNeeded: true, message: `${harm}: Kubernetes needs it on this host, so run these VMs on another one` };
 }
 
-async function isSysctlOn(setting: string): Promise<boolean> {
+export async function isSysctlOn(setting: string): Promise<boolean> {
   const file = `/proc/sys/${setting.replaceAll('.', '/')}`;
   return (await exists(file)) && (await readFile(file, 'utf8')).trim() === '1';
 }

@@ -5,14 +5,14 @@ import { type Attachment, attachmentSchema, SETUP_MAX, type Setup } from '../../
 import { overlaps, parseRange } from '../../model/network/ip.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { FoundNeeds, HostLink, HostLinks } from '../../ports/needs.ts';
-import { isIpv4, isPrivateBridge, linkNamed, parseSubnets, subnetsOf, uplinksOf, vlanOf } from './links.ts';
+import { covers, isIpv4, isPrivateBridge, linkNamed, parseSubnets, subnetsOf, uplinksOf, vlanOf } from './links.ts';
 
 /** Whether the firewall has NAT for what comes in by a link, or from these subnets. */
 function hasNat({ nat }: HostLinks, { name }: HostLink, subnets: readonly string[]): boolean {
   return nat.some((source) => {
     const range = parseRange(source);
     if (range !== undefined) return parseSubnets(subnets).some((subnet) => overlaps(subnet, range));
-    return source.endsWith('*') ? name.startsWith(source.slice(0, -1)) : source === name;
+    return covers(source, name);
   });
 }
 

@@ -84,7 +84,7 @@ function onOtherHost(site: Site, tap: CarriedTap, mayReach: boolean): Parts {
   const plain = cableOf(site, tap);
   const addresses = guestAddresses(vm, attachment).filter(isIpv4);
   // The guest's own packets come by such a route too, and a reverse path filter would drop them.
-  const isRouted = tap.gateway.id === vm.setup?.hostId && routesThroughOrigin(site, vm, addresses);
+  const isRouted = tap.gateway.id === vm.setup?.hostId && routesThroughOrigin(site, vm, attachment);
   const isReached =
     mayReach &&
     !isRouted &&

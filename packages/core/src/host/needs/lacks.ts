@@ -18,10 +18,20 @@ import {
 } from '../../model/needs/needs.ts';
 import { type Attachment, LACK_TEXT_MAX, LACKS_MAX, type Lack, type Override } from '../../model/needs/setup.ts';
 import { attachmentText } from '../../model/needs/setup-text.ts';
-import { contains, formatSubnet, overlaps, parseRange } from '../../model/network/ip.ts';
+import { contains, formatSubnet, overlaps, parseRange, parseSubnet } from '../../model/network/ip.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { FoundNeeds, HostLink, HostLinks } from '../../ports/needs.ts';
-import { isPrivateBridge, linkNamed, parseSubnets, subnetsOf, uplinksOf, vlanOf, withoutPrefix } from './links.ts';
+import {
+  covers,
+  isIpv4,
+  isPrivateBridge,
+  linkNamed,
+  parseSubnets,
+  subnetsOf,
+  uplinksOf,
+  vlanOf,
+  withoutPrefix,
+} from './links.ts';
 
 /** A host and what it has found. */
 export interface Site {
@@ -137,35 +147,54 @@ function addressUser(site: Site, vm: Vm, addresses: readonly string[]): string |
   return route && `another guest at ${withoutPrefix(route.to)}, on ${route.link}`;
 }
 
-function isOriginAddress({ state }: Site, { setup }: Vm, address: string | undefined): boolean {
-  return address !== undefined && state.host(setup?.hostId)?.facts?.listeners?.addresses?.includes(address) === true;
+function carriedSubnets({ addresses, routes = [] }: Attachment) {
+  return parseSubnets([...addresses, ...routes].filter((one) => !one.startsWith('fe80:')));
 }
 
-/** Whether the host has a route of its own to one of these addresses, with the VM's origin as its gateway. */
-export function routesThroughOrigin(site: Site, vm: Vm, addresses: readonly string[]): boolean {
-  const wanted = addresses.flatMap((one) => parseRange(one) ?? []);
-  return site.found.routes.some(({ to, via }) => {
-    const range = parseRange(to);
-    return range !== undefined && isOriginAddress(site, vm, via) && wanted.some((one) => contains(range, one));
+/**
+ * Whether a route leads to the VM's origin. One into a tunnel names no peer. It counts if the origin is behind that tunnel,
+ * and it is for nothing but the carried network, as a subnet route of Tailscale is.
+ */
+function leadsToOrigin({ state, found }: Site, vm: Vm, attachment: Attachment, route: HostLinks['routes'][number]) {
+  const origin = state.host(vm.setup?.hostId)?.facts?.listeners?.addresses ?? [];
+  if (route.via !== undefined) return origin.includes(route.via);
+  const tunnel = linkNamed(found, route.link);
+  const range = parseSubnet(route.to);
+  if (tunnel?.isTunnel !== true || range === undefined) return false;
+  const carried = carriedSubnets(attachment);
+  const behind = [...tunnel.addresses, ...found.routes.flatMap(({ to, link }) => (link === tunnel.name ? to : []))];
+  // The origin's address on the guest's own network would prove nothing.
+  const peers = origin.flatMap((one) => parseRange(one) ?? []).filter((one) => !contains(range, one));
+  // The guests of routed taps share one route, which is wider than that of each.
+  const isNarrow = carried.some((one) => contains(one, range)) || (attachment.type === 'routed' && range.prefix >= 24);
+  return isNarrow && parseSubnets(behind).some((subnet) => peers.some((one) => contains(subnet, one)));
+}
+
+/** Whether the host has a route of its own to the guest that leads to its origin. */
+export function routesThroughOrigin(site: Site, vm: Vm, attachment: Attachment): boolean {
+  const wanted = guestAddresses(vm, attachment).flatMap((one) => (isIpv4(one) ? (parseRange(one) ?? []) : []));
+  return site.found.routes.some((route) => {
+    const range = parseRange(route.to);
+    return range && wanted.some((one) => contains(range, one)) && leadsToOrigin(site, vm, attachment, route);
   });
 }
 
 /** Says how the host uses the addresses of a carried network for something else. */
 function otherUse(site: Site, vm: Vm, attachment: Attachment): string | undefined {
   const { found } = site;
-  const { addresses, routes = [] } = attachment;
-  const carried = parseSubnets([...addresses, ...routes].filter((one) => !one.startsWith('fe80:')));
+  const carried = carriedSubnets(attachment);
   const twin = twinBridge(found, attachment);
   for (const link of found.links) {
     if (link === twin || link.kind === 'tap') continue;
     const own = parseSubnets(link.addresses).find((subnet) => carried.some((one) => overlaps(one, subnet)));
     if (own !== undefined) return `has ${formatSubnet(own)} on ${link.name}`;
   }
-  for (const { to, link, via } of found.routes) {
+  for (const route of found.routes) {
+    const { to, link, via } = route;
     const range = parseRange(to);
     if (range === undefined || link === twin?.name || linkNamed(found, link)?.kind === 'tap') continue;
     // A wider route loses to the guest's on its origin too, and one through the origin means the same guests.
-    if (carried.some((one) => contains(one, range)) && !isOriginAddress(site, vm, via))
+    if (carried.some((one) => contains(one, range)) && !leadsToOrigin(site, vm, attachment, route))
       return `routes ${to} ${via === undefined ? `into ${link}` : `through ${via}`}`;
   }
   return undefined;
@@ -190,6 +219,24 @@ export function carryLack(site: Site, vm: Vm, attachment: Attachment): Lack | un
   return user === undefined
     ? undefined
     : { why: `has ${user}, which is the address of ${vm.name}`, wayOut: 'give that guest another address' };
+}
+
+/** n3x cannot accept a packet that another table drops. */
+function firewallLack({ found }: Site, attachment: Attachment): Lack | undefined {
+  const isCarried = isCarriedNetwork(attachment);
+  const bridge = isCarried ? 'n3-br*' : sameNetworkOn(found, attachment)?.name;
+  if (attachment.type === 'parent' || bridge === undefined) return undefined;
+  // A stand-in routes for the guest.
+  const isRouted = isCarried && attachment.outside !== undefined && twinBridge(found, attachment) === undefined;
+  const barrier = found.barriers?.find(
+    ({ links, judgesBridges }) => (judgesBridges || isRouted) && !links.some((one) => covers(one, bridge)),
+  );
+  return (
+    barrier && {
+      why: `drops the packets of the tap ${attachment.link} in its firewall's table ${barrier.table}`,
+      wayOut: `make that table forward the packets from and to ${bridge}`,
+    }
+  );
 }
 
 function overrideLack(site: Site, vm: Vm, { unit, key, credential }: Override): Lack | undefined {
@@ -227,7 +274,8 @@ function lackOf(site: Site, vm: Vm, need: Need): Lack | undefined {
   if (need.type === 'network')
     return (
       (isCarriedNetwork(need.attachment) ? carryLack : lanLack)(site, vm, need.attachment) ??
-      tapNameLack(site, vm, need.attachment)
+      tapNameLack(site, vm, need.attachment) ??
+      firewallLack(site, need.attachment)
     );
   const paths = secretPaths(vm, need);
   if (paths.some((path) => isCarried(site.state, vm, path))) return undefined;

@@ -7,6 +7,11 @@ export function linkNamed({ links }: HostLinks, name: string | undefined): HostL
   return links.find((one) => one.name === name);
 }
 
+/** Whether a firewall's name for links, which may end in `*`, covers a link. */
+export function covers(pattern: string, name: string): boolean {
+  return pattern.endsWith('*') ? name.startsWith(pattern.slice(0, -1)) : pattern === name;
+}
+
 /** The ports of a bridge that lead to other machines. */
 export function uplinksOf({ links }: HostLinks, { name }: HostLink): HostLink[] {
   return links.filter(({ master, kind }) => master === name && kind === 'uplink');

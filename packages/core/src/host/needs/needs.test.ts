@@ -1,11 +1,15 @@
 import t from 'tap';
+import { sampleFacts } from '../../machine/sample.ts';
 import { DataCluster } from '../../machine/snapshot/test-cluster.ts';
+import type { Host } from '../../model/host/host.ts';
 import type { Attachment, Setup } from '../../model/needs/setup.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import type { FoundNeeds, HostLink } from '../../ports/needs.ts';
 import { standInNetworks } from '../networks/carried.ts';
 import { setupOf } from './attachments.ts';
 import { connectionsOf } from './connections.ts';
 import { lacksOf } from './lacks.ts';
+import { NeedsWorker } from './worker.ts';
 
 const MAC = '02:00:00:00:00:01';
 const TAP = { taps: [{ name: 'vm-db', mac: MAC }], guest: { addresses: ['10.1.0.10'] } };
@@ -59,6 +63,26 @@ function running(more: object = TAP, setup?: Partial<Setup>): DataCluster {
   if (setup)
     lab.run({ type: 'vmSetupSeen', hostId: 1, name, uid, setup: { attachments: [], overrides: [], ...setup } });
   return lab;
+}
+
+/** Moves `db` to n2. */
+function moveAway(lab: DataCluster): void {
+  const { name, uid, assignment } = lab.db;
+  lab.run({ type: 'vmMove', name, uid, epoch: assignment?.epoch ?? 0, cause: 'migrate', targetId: 2 });
+  const index = lab.state.index;
+  lab.run({ type: 'vmMoveBuilt', hostId: 2, name, uid, index });
+  lab.run({ type: 'vmRemoved', hostId: 1, name, uid, epoch: assignment?.epoch ?? 0, moveIndex: index });
+}
+
+/** Adds the VM `twin`, whose tap has the name of `db`'s. */
+function addTwin(lab: DataCluster, hostId: number) {
+  lab.create('twin', { source: { kind: 'flake', ref: 'github:acme/vms', attribute: 'twin' }, failover: 'off' });
+  lab.must(lab.assign('twin', hostId));
+  const { name, uid, assignment, status: before } = lab.state.vm('twin') as Vm;
+  const evaluated = { vcpu: 1, memoryMib: 64, places: [], taps: [{ name: 'vm-db', mac: '02:00:00:00:00:02' }] };
+  const status = { ...before, phase: 'building' as const, observedGeneration: 1, evaluated };
+  lab.run({ type: 'vmReport', hostId, reports: [{ name, uid, epoch: assignment?.epoch ?? 0, status }] });
+  return lab.state.vm('twin') as Vm;
 }
 
 const lacks = (lab: DataCluster, found: FoundNeeds) =>
@@ -124,6 +148,79 @@ t.test('a host must not use the addresses of a carried network for something els
   ]);
 });
 
+t.test('a route through the origin means the same guests', async (t) => {
+  const lab = running(TAP, { attachments: [NAT] });
+  const listeners = { ports: [], addresses: ['192.168.1.1', '100.64.0.1', '10.1.0.1'] };
+  const { settings, facts } = lab.state.host(1) as Required<Host>;
+  lab.run({
+    type: 'hostReport',
+    hostId: 1,
+    addresses: [],
+    settings,
+    facts: { ...facts, ...sampleFacts({ listeners }) },
+  });
+  const links = [link('eno1', 'uplink'), link('tailscale0', 'uplink', { isTunnel: true })];
+  const subnet = { to: '10.1.0.0/24', link: 'tailscale0' };
+  const sites = {
+    lan: host(links, { routes: [{ ...subnet, link: 'eno1', via: '192.168.1.1' }] }),
+    tailnet: host(links, { routes: [subnet, { to: '100.64.0.1/32', link: 'tailscale0' }] }),
+    otherTailnet: host(links, { routes: [subnet, { to: '100.64.0.9/32', link: 'tailscale0' }] }),
+    hub: host(links, { routes: ['10.0.0.0/8', '100.64.0.1/32'].map((to) => ({ to, link: 'tailscale0' })) }),
+  };
+  t.same(
+    Object.values(sites).map((found) => lacks(lab, found).length),
+    [0, 0, 1, 0],
+  );
+  moveAway(lab);
+  const reaches = (found: FoundNeeds) =>
+    connectionsOf({ state: lab.state, hostId: 2, found }).cables[0]?.reaches !== undefined;
+  t.same([sites.lan, sites.tailnet, sites.hub].map(reaches), [false, false, true]);
+});
+
+t.test('a firewall that would drop what the guest sends is a lack', async (t) => {
+  const bridged = [link('br0', 'bridge'), link('eno1', 'uplink', { master: 'br0' })];
+  const count = (attachment: Attachment, judgesBridges: boolean, ...links: string[]) =>
+    lacks(
+      running(TAP, { attachments: [attachment] }),
+      host(bridged, { barriers: [{ table: 'ip filter', links, judgesBridges }] }),
+    ).length;
+  const { outside: _, ...hostOnly } = NAT;
+  t.same([count(NAT, false), count(hostOnly, false), count(LAN, false)], [1, 0, 0]);
+  t.same([count(NAT, true, 'br0'), count(hostOnly, true), count(LAN, true, 'n3-*')], [1, 1, 1]);
+  t.same([count(NAT, true, 'n3-br*'), count(hostOnly, true, 'n3-*'), count(LAN, true, 'br0')], [0, 0, 0]);
+});
+
+t.test('no host has two taps of one name', async (t) => {
+  const lab = running(TAP, { attachments: [NAT] });
+  const { name, uid } = addTwin(lab, 2);
+  lab.run({ type: 'vmSetupSeen', hostId: 2, name, uid, setup: { attachments: [LAN], overrides: [] } });
+  t.same(lacks(lab, host([])), ['has the VM twin, whose tap is named vm-db too']);
+});
+
+t.test('the name of a tap stays taken on its origin', async (t) => {
+  const lab = running(TAP, { attachments: [NAT] });
+  moveAway(lab);
+  const ports = { needs: { keep: () => undefined }, journal: { log: () => undefined } };
+  const worker = new NeedsWorker({ id: 1, ports: ports as never, offer: (_key, command) => lab.run(command) });
+  const taps = (...links: HostLink[]) => {
+    for (const nowMs of [0, 10_000]) {
+      worker.handle({ type: 'needsObserved', found: host([link('br0', 'bridge'), ...links]) });
+      worker.ticks.sinceRun = 100;
+      worker.run({ state: lab.state, current: true, nowMs });
+    }
+    return lab.state.host(1)?.unmetNeeds?.taps.map(({ message }) => message) ?? [];
+  };
+  t.same(taps(link('vm-db', 'tap', { master: 'br0' })), [
+    'another guest has a tap named vm-db, where its network must end: give that tap another id',
+  ]);
+  t.same(taps(), []);
+  const twin = addTwin(lab, 1);
+  t.equal(
+    worker.blocker(lab.state, twin)?.message,
+    'its tap vm-db would replace the link of db on n1: give the tap another id',
+  );
+});
+
 t.test('files and overrides', async (t) => {
   const credentials = [{ name: 'key', path: '/run/credentials/microvm@db.service/key' }];
   const places = [{ type: 'share', path: '/srv/tls', readOnly: true, isOccupied: true }];
@@ -147,11 +244,7 @@ t.test('the origin is the gateway while it is up', async (t) => {
   const lab = running(TAP, { attachments: [NAT] });
   const on = (hostId: number) => connectionsOf({ state: lab.state, hostId, found: host([]) });
   t.same(on(2).cables, []);
-  const { name, uid, assignment } = lab.db;
-  lab.run({ type: 'vmMove', name, uid, epoch: assignment?.epoch ?? 0, cause: 'migrate', targetId: 2 });
-  const index = lab.state.index;
-  lab.run({ type: 'vmMoveBuilt', hostId: 2, name, uid, index });
-  lab.run({ type: 'vmRemoved', hostId: 1, name, uid, epoch: assignment?.epoch ?? 0, moveIndex: index });
+  moveAway(lab);
   t.has(on(1).cables, [{ name: 'vm-db', bridge: 'br0', hasGateway: true }]);
   t.has(on(2).cables, [{ hasGuest: true, hasGateway: false }]);
   t.has(on(3).cables, [{ reaches: { addresses: ['10.1.0.10'], mac: MAC } }]);

@@ -9,7 +9,15 @@ import type { ClusterState } from '../../machine/state/state.ts';
 import { clip } from '../../machine/state/transaction.ts';
 import type { Host } from '../../model/host/host.ts';
 import { isExpectedOn, moveOf } from '../../model/move/move.ts';
-import { attachmentsOf, guestAddresses, hostNeeds, isOrigin, ownTaps, parentLinks } from '../../model/needs/needs.ts';
+import {
+  attachmentsOf,
+  guestAddresses,
+  hostNeeds,
+  isCarriedNetwork,
+  isOrigin,
+  ownTaps,
+  parentLinks,
+} from '../../model/needs/needs.ts';
 import { LACK_TEXT_MAX, UNMET_VMS_MAX, type UnmetNeeds } from '../../model/needs/setup.ts';
 import { lacksText, waysOutText } from '../../model/needs/setup-text.ts';
 import type { Vm } from '../../model/vm/vm.ts';
@@ -44,9 +52,29 @@ function orderFor(hostId: number, own: readonly Vm[], others: readonly Vm[]): Ne
     paths: [...new Set(paths)],
     units: withUnits.map((vm) => ({ vm: vm.name, taps: tapNames(vm) })),
     watchesLinks: [...own, ...others].some((vm) => ownTaps(vm).length + parentLinks(vm).length > 0),
-    readsFirewall: macs.length > 0,
     neighbours: [...macs, ...addresses],
   };
+}
+
+/** The VMs that have a host as their origin, and are on another one. */
+function awayFrom(state: ClusterState, { id }: Host): Vm[] {
+  return [...state.indexes.withSetup]
+    .sort()
+    .flatMap((name) => state.vm(name) ?? [])
+    .filter(({ setup, assignment }) => setup?.hostId === id && assignment !== null && assignment.hostId !== id);
+}
+
+/** A guest that starts replaces the link with the name of its tap. That may be the cable of a guest that is away. */
+function takenTapText(state: ClusterState, self: Host, vm: Vm): string | undefined {
+  const taps = vm.status.evaluated?.taps ?? [];
+  for (const other of taps.length === 0 ? [] : awayFrom(state, self)) {
+    const cable = attachmentsOf(other).find(
+      (one) => isCarriedNetwork(one) && taps.some(({ name }) => name === one.link),
+    );
+    if (cable !== undefined && other.uid !== vm.uid)
+      return `its tap ${cable.link} would replace the link of ${other.name} on ${self.name}: give the tap another id`;
+  }
+  return undefined;
 }
 
 export class NeedsWorker extends Worker<'needs'> {
@@ -78,7 +106,10 @@ export class NeedsWorker extends Worker<'needs'> {
   blocker(state: ClusterState, vm: Vm): StartBlocker | undefined {
     const { id: hostId, ports } = this.host;
     const self = state.host(hostId);
-    if (vm.setup === undefined || ports.needs === undefined || self === undefined) return undefined;
+    if (ports.needs === undefined || self === undefined) return undefined;
+    const taken = takenTapText(state, self, vm);
+    if (taken !== undefined) return { phase: 'failed', reason: 'NeedsUnmet', message: taken };
+    if (vm.setup === undefined) return undefined;
     const found = this.#found;
     const waits = { phase: 'building', reason: 'CheckingNeeds', message: 'checks what it needs of its host' } as const;
     // A cable may still have the name of its tap.
@@ -115,7 +146,7 @@ export class NeedsWorker extends Worker<'needs'> {
       ...(knowsLinks ? { connections: connectionsOf({ state, hostId, found }) } : { tokens: [] }),
     });
     if (!current || !knowsLinks) return;
-    this.#watchTaps(found, here, nowMs);
+    this.#watchTaps(found, [...here, ...awayFrom(state, self)], nowMs);
     this.#report({ state, hostId, found }, self, { own, others, here, withSetup }, nowMs);
   }
 
@@ -126,10 +157,10 @@ export class NeedsWorker extends Worker<'needs'> {
     this.host.ports.needs?.keep(order);
   }
 
-  #watchTaps(found: FoundNeeds, here: readonly Vm[], nowMs: number): void {
+  #watchTaps(found: FoundNeeds, vms: readonly Vm[], nowMs: number): void {
     const before = this.#taps;
     this.#taps = new Map();
-    for (const { name } of here.flatMap(ownTaps)) {
+    for (const { name } of vms.flatMap(ownTaps)) {
       if (linkNamed(found, name)?.kind !== 'tap') continue;
       const text = JSON.stringify(tapAttachment(found, name));
       const known = before.get(name);
@@ -170,12 +201,17 @@ export class NeedsWorker extends Worker<'needs'> {
       const message = connectionProblem(found, vm);
       return message === undefined ? [] : { uid: vm.uid, message };
     });
+    const replaced = awayFrom(site.state, self).flatMap((vm) => {
+      const tap = attachmentsOf(vm).find((one) => isCarriedNetwork(one) && settled(one.link))?.link;
+      const message = `another guest has a tap named ${tap}, where its network must end: give that tap another id`;
+      return tap === undefined ? [] : { uid: vm.uid, message };
+    });
     const unmet: UnmetNeeds = {
       vms: vms.others
         .map((vm) => ({ uid: vm.uid, lacks: lacksOf(site, vm) }))
         .filter(({ lacks }) => lacks.length > 0)
         .slice(0, UNMET_VMS_MAX),
-      taps: [...failing, ...loose].slice(0, UNMET_VMS_MAX),
+      taps: [...failing, ...replaced, ...loose].slice(0, UNMET_VMS_MAX),
     };
     if (same(unmet, self.unmetNeeds ?? { vms: [], taps: [] })) return;
     this.#isSettled = false;

@@ -116,6 +116,30 @@ t.test('a guest keeps its networks if the report of its start comes after the up
   t.same(cluster.taps, ['0 on b']);
 });
 
+for (const [first = '', second = ''] of ['bc', 'ac', 'ba']) {
+  for (const isStopSeen of [false, true]) {
+    t.test(
+      `a guest that restarts from a to ${first} has that network, also after an update to ${second}`,
+      async (t) => {
+        const cluster = new Running(inline([on('a')]));
+        cluster.change(inline([on(first)]));
+        const { generation } = cluster.db;
+        const between = {
+          observedGeneration: generation,
+          built: { generation, runner: '/one', pins: [], rebuilds: 1 },
+        };
+        cluster.change(inline([on(second)]));
+        t.same(cluster.taps, ['0 on a']);
+        if (isStopSeen) cluster.says({ ...between, phase: 'starting' });
+        cluster.says({ ...between, pid: 9, bootedRunner: '/one', currentRunner: '/one' });
+        t.same(cluster.taps, [`0 on ${first}`]);
+        cluster.says(NEW);
+        t.same([cluster.taps, cluster.db.runningLinks], [[`0 on ${second}`], undefined]);
+      },
+    );
+  }
+}
+
 t.test('an update that changes no interface records nothing', async (t) => {
   const cluster = new Running(inline([on('a')]));
   cluster.change(inline([on('a')]));

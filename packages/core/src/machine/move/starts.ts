@@ -57,9 +57,16 @@ export function unstartedVms(state: ClusterState): Vm[] {
     .filter((vm) => vm.power === 'running' && !vm.deleting && vm.assignment?.hostId !== vm.stoppedOn);
 }
 
-/** The unstarted VMs that have left this host. The host's drain waits for them. */
+/**
+ * The VMs that have left this host, and are unstarted or may yet go back. The host's drain waits for them, because nothing
+ * goes back to a host whose drain is complete.
+ */
 export function unstartedFrom(state: ClusterState, hostId: number): Vm[] {
-  return unstartedVms(state).filter(({ stoppedOn }) => stoppedOn === hostId);
+  return [...state.indexes.unstarted.union(state.indexes.withWayBack)]
+    .sort()
+    .flatMap((name) => state.vm(name) ?? [])
+    .filter((vm) => vm.power === 'running' && !vm.deleting && vm.assignment?.hostId !== hostId)
+    .filter(({ stoppedOn, wayBack }) => stoppedOn === hostId || wayBack?.hostId === hostId);
 }
 
 /**
@@ -69,7 +76,8 @@ export function startProblem(state: ClusterState, vm: Vm): string | undefined {
   const host = state.host(vm.assignment?.hostId);
   const { phase, reason, message } = effectiveStatus(vm, host);
   if (host === undefined) return `has no host: ${message}`;
-  if (phase !== 'lost' && (phase !== 'failed' || vm.moving !== undefined)) return undefined;
+  const hasFailed = phase === 'failed' || (phase === 'unhealthy' && vm.wayBack !== undefined);
+  if (phase !== 'lost' && (!hasFailed || vm.moving !== undefined)) return undefined;
   return `does not start on ${host.name} (${reason}: ${message})`;
 }
 

@@ -8,6 +8,9 @@ import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { mayNeedFormer } from './address-release.ts';
 
+/** Maximum number of replaced builds that a VM remembers. */
+const REPLACED_MAX = 4;
+
 type Links = Pick<RunningLinks, 'interfaces' | 'interfaceNames' | 'macs' | 'addresses' | 'ports'>;
 
 function linksOf({ spec: { source }, allocation, status }: Vm): Links {
@@ -48,21 +51,41 @@ function isSameGuest({ status }: Vm, after: Vm): boolean {
   return observedGeneration < after.generation || (built !== undefined && built.generation < buildGeneration(after));
 }
 
+/** The links of the guest in `after`. Undefined if they are those of the VM. */
+function followGuest(links: RunningLinks, before: Vm, after: Vm): RunningLinks | undefined {
+  const { replaced = [], ...rest } = links;
+  if (buildGeneration(before) !== buildGeneration(after)) {
+    if (!awaitsBuild(before)) return links;
+    const build = { generation: buildGeneration(before), ...linksOf(before) };
+    return { ...rest, replaced: [...replaced, build].slice(-REPLACED_MAX) };
+  }
+  const { pid, built, observedGeneration } = after.status;
+  const isSame = isSameGuest(before, after);
+  if (pid === undefined) return isSame || replaced.length > 0 ? links : undefined;
+  if (isSame && before.status.pid !== undefined) return links;
+  // A guest that runs another runner has an earlier build than the last one.
+  const newest = built ? built.generation - Number(built.runner !== activeRunner(after.status)) : observedGeneration;
+  const started = replaced.findLast(({ generation }) => generation <= newest);
+  if (started === undefined || newest >= buildGeneration(after)) return isSame ? links : undefined;
+  const { generation, ...its } = started;
+  const later = replaced.filter((one) => one.generation > generation);
+  return { ...rest, ...its, seenAddresses: [], ...(later.length > 0 && { replaced: later }) };
+}
+
 /** Returns `after` with the `runningLinks` that it needs. `before` is the VM before an update or a report. */
 export function withRunningLinks(tx: Transaction, before: Vm, after: Vm): Vm {
   const isOnNetworks = (before.runningLinks ?? before.allocation.addresses ?? after.allocation.addresses) !== undefined;
   if (!isOnNetworks || !inForce(tx.state, 9)) return after;
   const { runningLinks: _, ...plain } = after;
   const { assignment, status } = before;
-  if (assignment === null || !isSameGuest(before, after) || !awaitsBuild(after)) return plain;
+  if (assignment === null || !awaitsBuild(after)) return plain;
   // Before the first evaluation, nothing is known of a flake's taps.
   if (before.spec.source.kind === 'flake' && status.evaluated === undefined) return plain;
   const known = before.runningLinks?.epoch === assignment.epoch ? before.runningLinks : undefined;
-  const runningLinks = known ?? {
-    ...linksOf(before),
-    seenAddresses: before.seenAddresses ?? [],
-    epoch: assignment.epoch,
-    index: tx.index,
-  };
-  return same(linksOf(withLinks(plain, runningLinks)), linksOf(plain)) ? plain : { ...plain, runningLinks };
+  const { epoch } = assignment;
+  const former = known ?? { ...linksOf(before), seenAddresses: before.seenAddresses ?? [], epoch, index: tx.index };
+  const runningLinks = followGuest(former, before, after);
+  if (runningLinks === undefined) return plain;
+  const differs = (links: Links) => !same(linksOf(withLinks(plain, { ...runningLinks, ...links })), linksOf(plain));
+  return [runningLinks, ...(runningLinks.replaced ?? [])].some(differs) ? { ...plain, runningLinks } : plain;
 }

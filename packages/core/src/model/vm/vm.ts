@@ -308,17 +308,24 @@ export const pastRevisionSchema = z.strictObject({
 /** A build that the VM ran, or should have run, earlier. */
 export type PastRevision = z.infer<typeof pastRevisionSchema>;
 
-/** What a guest is connected with. The lists are those of a spec and of an allocation, also for a flake's taps. */
-export const runningLinksSchema = z.strictObject({
-  /** The assignment of the guest, and the Raft index at which the VM began to differ from it. */
-  epoch: z.int().min(1),
-  index: z.int().min(1),
+/** The lists are those of a spec and of an allocation, also for a flake's taps. */
+const linksFields = {
   interfaces: z.array(interfaceSchema),
   interfaceNames: z.array(z.string()),
   macs: z.array(z.string()),
   addresses: z.array(allocatedAddressSchema),
-  seenAddresses: z.array(seenAddressSchema),
   ports: z.array(z.strictObject({ protocol: z.enum(['tcp', 'udp']), hostPort: portSchema, guestPort: portSchema })),
+};
+
+/** What a guest is connected with. */
+export const runningLinksSchema = z.strictObject({
+  /** The assignment of the guest, and the Raft index at which the VM began to differ from it. */
+  epoch: z.int().min(1),
+  index: z.int().min(1),
+  ...linksFields,
+  seenAddresses: z.array(seenAddressSchema),
+  /** The links of the builds that updates have replaced meanwhile, oldest first. The host may have started one already. */
+  replaced: z.array(z.strictObject({ generation: z.int().min(1), ...linksFields })).optional(),
 });
 /** What a guest is connected with. */
 export type RunningLinks = z.infer<typeof runningLinksSchema>;

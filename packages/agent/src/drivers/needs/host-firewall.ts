@@ -1,10 +1,11 @@
 /**
- * Finds out for which sources a host's own firewall has NAT. It knows the forms of NixOS's `networking.nat` for nftables and
- * iptables, of systemd-networkd's `IPMasquerade`, and of plain rules. What it does not recognise counts as no NAT.
+ * Finds out what a host's own firewall does to the packets of guests. It knows NAT in the forms of NixOS's `networking.nat` for
+ * nftables and iptables, of systemd-networkd's `IPMasquerade`, and of plain rules. What it does not recognise counts as no NAT.
  */
 
-import type { HostLinks } from '@n3x/core/ports/needs';
+import type { HostFirewall } from '@n3x/core/ports/needs';
 import type { Exec } from '../../base/exec.ts';
+import { BRIDGE_SYSCTLS, droppingTables, isSysctlOn } from '../network/other-firewalls.ts';
 import { call } from '../network/programs.ts';
 
 const TRANSLATES = /\b(?:masquerade|snat)\b/i;
@@ -27,7 +28,7 @@ function sourcesIn(rule: string, table: string): string[] {
 }
 
 /** Judges the output of `nft list ruleset`. */
-export function natIn(ruleset: string): Pick<HostLinks, 'nat' | 'filters'> {
+export function natIn(ruleset: string): HostFirewall {
   const tables = ruleset.split(/^(?=table )/m).filter((table) => /^table (?:ip|inet) (?!n3x)/.test(table));
   const nat = tables
     .filter((table) => TRANSLATES.test(table))
@@ -43,6 +44,22 @@ export function natIn(ruleset: string): Pick<HostLinks, 'nat' | 'filters'> {
   return { nat: [...new Set(nat)].sort(), filters };
 }
 
-export async function readNat(exec: Exec): Promise<Pick<HostLinks, 'nat' | 'filters'>> {
-  return natIn((await call(exec, ['nft', '--stateless', 'list', 'ruleset'])).stdout);
+/** Judges the same output. With `hasNetfilter`, the tables for IPv4 also get what only crosses a bridge. */
+export function barriersIn(ruleset: string, hasNetfilter: boolean): NonNullable<HostFirewall['barriers']> {
+  return ruleset
+    .split(/^(?=table )/m)
+    .filter((text) => /^table (?:ip|inet|bridge) (?!n3x)/.test(text))
+    .flatMap((text) =>
+      droppingTables(text).map((table) => ({
+        table,
+        links: [...new Set(text.match(/(?<=")[\w.*-]+(?=")/g))],
+        // iptables' usual exception for bridges.
+        judgesBridges: table.startsWith('bridge ') || (hasNetfilter && !/physdev/i.test(text)),
+      })),
+    );
+}
+
+export async function readFirewall(exec: Exec): Promise<HostFirewall> {
+  const { stdout } = await call(exec, ['nft', '--stateless', 'list', 'ruleset']);
+  return { ...natIn(stdout), barriers: barriersIn(stdout, await isSysctlOn(BRIDGE_SYSCTLS.ip)) };
 }

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { natIn } from './host-nat.ts';
+import { barriersIn, natIn } from './host-firewall.ts';
 
 const table = (name: string, ...chains: string[]) => `table ${name} {\n${chains.join('\n')}\n}\n`;
 const chain = (name: string, ...rules: string[]) =>
@@ -53,4 +53,17 @@ t.test('only a firewall for routed packets counts as a filter', async (t) => {
   t.equal(natIn(hook('forward')).filters, true);
   t.equal(natIn(hook('input')).filters, false);
   t.equal(natIn(table('ip filter', chain('ts-forward', 'ip saddr 100.64.0.0/10 drop'))).filters, false);
+});
+
+t.test('a table that drops forwarded packets by default is a barrier', async (t) => {
+  const dropping = (name: string, ...rules: string[]) =>
+    table(name, chain('FORWARD', 'type filter hook forward priority filter; policy drop;', ...rules));
+  const docker = dropping('ip filter', 'iifname "docker0" accept');
+  t.same(barriersIn(docker, false), [{ table: 'ip filter', links: ['docker0'], judgesBridges: false }]);
+  const judges = (ruleset: string, hasNetfilter: boolean) =>
+    barriersIn(ruleset, hasNetfilter).map(({ judgesBridges }) => judgesBridges);
+  t.same(judges(docker, true), [true]);
+  t.same(judges(dropping('bridge fw'), false), [true]);
+  t.same(judges(dropping('ip filter', 'xt match "physdev" accept'), true), [false]);
+  t.same(judges(dropping('ip6 filter') + dropping('bridge n3x') + table('ip filter', chain('FORWARD')), true), []);
 });
