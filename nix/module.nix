@@ -468,7 +468,11 @@ in
       # Only counts with `filterForward`.
       networking.firewall.extraForwardRules = ''iifname "n3-br*" accept'';
       # With br_netfilter, this filter also sees what another host has routed to a guest. n3xd checks those sources.
-      networking.firewall.extraReversePathFilterRules = ''iifname "n3-br*" fib daddr type != local accept'';
+      # A carried guest's IPv6 gateway may have an address that this host has too.
+      networking.firewall.extraReversePathFilterRules = ''
+        iifname "n3-br*" fib daddr type != local accept
+        iifname "n3-br*" meta nfproto ipv6 accept
+      '';
     })
     # `flushRuleset` removes n3xd's tables too. These lines follow the flush, in the same transaction.
     (mkIf (config.networking.nftables.enable && config.networking.nftables.flushRuleset) {
@@ -484,6 +488,7 @@ in
         iptables -w -A nixos-fw -m mark --mark 0x6e3378 -j nixos-fw-accept
         # The same exception from the reverse path filter as for nftables. Without that filter, the chain is missing.
         ip46tables -t mangle -I nixos-fw-rpfilter -i n3-br+ -m addrtype ! --dst-type LOCAL -j RETURN 2>/dev/null || true
+        ip6tables -w -t mangle -I nixos-fw-rpfilter -i n3-br+ -j RETURN 2>/dev/null || true
       '';
       networking.firewall.interfaces."n3-br+" = {
         allowedTCPPorts = [ 53 ];

@@ -206,6 +206,7 @@ export class Member {
       peerId: components.data.identity.firstPeerId ?? node.peerId,
       journal,
       directory: dirname(config.api.socket),
+      stateDir: config.microvm.stateDir,
       onObserved: (found) => this.shell.handle({ type: 'needsObserved', found }),
     });
     this.backups = new BackupDriver({

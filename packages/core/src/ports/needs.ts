@@ -14,6 +14,8 @@ export interface HostLink extends Pick<Attachment, 'vlan' | 'portVlans' | 'isIso
   readonly isUp: boolean;
   /** Set if it has no link layer, like that of WireGuard or Tailscale. Its routes do not say to which peer they lead. */
   readonly isTunnel?: true;
+  /** Set if it has a default route, in any table. */
+  readonly isExit?: true;
   readonly mtu: number;
   readonly master?: string;
   /** Its lasting addresses, with their prefixes. */
@@ -22,7 +24,7 @@ export interface HostLink extends Pick<Attachment, 'vlan' | 'portVlans' | 'isIso
 
 /** What a host's own firewall does to the packets of guests. */
 export interface HostFirewall {
-  /** The sources for which it has NAT: subnets, ranges and names of links, which may end in `*`. */
+  /** The sources for which it has NAT that leads past its VPNs: subnets, ranges and names of links, which may end in `*`. */
   readonly nat: readonly string[];
   /** Whether it drops some of what the host routes. */
   readonly filters: boolean;
@@ -53,6 +55,8 @@ export interface FoundNeeds extends HostLinks {
   readonly paths: Readonly<Record<string, 'missing' | 'empty' | 'filled'>>;
   /** By the name of the VM. */
   readonly overrides: Readonly<Record<string, readonly Override[]>>;
+  /** By the name of the VM: the bridges that its `tap-up` names. */
+  readonly namedBridges?: Readonly<Record<string, readonly string[]>>;
   /** Why a part of the order has failed, by its tap or link. */
   readonly problems: Readonly<Record<string, string>>;
   /** The names of the host's cables. */
@@ -91,6 +95,8 @@ export interface Cable extends Pick<Attachment, 'portVlans' | 'isIsolated'> {
   readonly routed?: Pick<Attachment, 'addresses' | 'routes' | 'forwards'>;
   /** The gateway's IPv4 address, if it has one. */
   readonly gateway?: string;
+  /** On the gateway's host: each IPv6 address of the gateway, with one of the guest to which it can send. */
+  readonly greetings?: readonly { readonly from: string; readonly to: string }[];
   readonly hasGateway: boolean;
   readonly hasGuest: boolean;
   /** On any host but the gateway's: the guest's IPv4 addresses and its MAC. The host connects to them as the gateway would. */

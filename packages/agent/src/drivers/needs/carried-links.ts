@@ -210,9 +210,9 @@ export class LinkPlan {
     // A flake may name any link, even the host's own network card.
     if (link?.linkinfo?.info_kind !== 'tun') return undefined;
     const port = portCommands(this.#kernel, tap, link, plug);
-    // A rule of this host may have taken the tap for one of its own.
+    // A rule of this host may have taken the tap for one of its own. A step before may have replaced such a route.
     const leftovers = [
-      ...this.#kernel.routes.filter(({ dev }) => dev === tap).map(({ dst }) => `route delete ${dst} dev ${tap}`),
+      ...this.#kernel.routes.filter(({ dev }) => dev === tap).map(({ dst }) => `route flush exact ${dst} dev ${tap}`),
       ...lastingAddresses(link).map((one) => `address delete ${one} dev ${tap}`),
     ];
     return {

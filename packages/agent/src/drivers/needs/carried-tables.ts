@@ -68,6 +68,16 @@ function bridgeTable(wanted: Connections, pathMtu: number): string[] {
       reached.map(({ tap, gateway }) => `iifname "${tap}" ip daddr ${gateway} goto answers`),
       'filter hook prerouting priority -190',
     ),
+    // With br_netfilter, the host would take the gateway's packets for its own if it has that address too, and translate them.
+    ...chain(
+      'passing',
+      anyOf(
+        `ether daddr != ${macOf(REACHING_PREFIX, wanted.hostId)} iifname`,
+        quoted(here.flatMap(({ name, tap, hasGateway }) => (hasGateway ? [] : [name, tap]))),
+        'notrack',
+      ),
+      'filter hook prerouting priority -180',
+    ),
     ...chain('questions', [
       'tcp flags syn delete @kept { ip daddr . tcp dport . tcp sport }',
       'meta l4proto udp update @asked { ip daddr . udp dport . udp sport }',
@@ -128,6 +138,7 @@ function routedTable(wanted: Connections): string[] {
     ...reaching.filter(({ bridge }) => bridge === undefined).map(({ name }) => name),
   ]);
   const hostOnly = quoted(standIns.filter(({ gateway }) => gateway?.outside === undefined).map(({ name }) => name));
+  const confined = quoted(standIns.filter(({ gateway }) => gateway?.outside !== 'any').map(({ name }) => name));
   const established = 'ct state established,related accept';
   return [
     ...chain(
@@ -138,6 +149,8 @@ function routedTable(wanted: Connections): string[] {
         ...anyOf('iifname', quiet, 'drop'),
         // The host's name server would lead outside.
         ...anyOf('iifname', hostOnly, `${TO_NAME_SERVER} reject`),
+        // A guest that is kept from the LAN is kept from this host's services too.
+        ...anyOf('iifname', confined, 'meta l4proto != { icmp, ipv6-icmp } th dport != { 53, 67 } reject'),
       ],
       'filter hook input priority -6',
     ),

@@ -1,10 +1,13 @@
 /** Connects the guests that run away from their origin. Its links and tables stay when n3xd ends. */
 
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
 import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
 import { DEFAULT_VLAN_MTU, vxlanRoom } from '@n3x/core/model/network/network-limits';
 import type { JournalPort } from '@n3x/core/ports/journal';
-import type { Connections } from '@n3x/core/ports/needs';
+import type { Cable, Connections } from '@n3x/core/ports/needs';
 import { mkdir, rm, writeFile } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
 import { readIfThere, unlessMissing } from '../../base/files.ts';
@@ -19,6 +22,10 @@ import { type Kernel, readKernel } from './host-links.ts';
 
 const REMOVE_TABLES = removalScript('bridge', CARRIED_TABLE) + removalScript('inet', CARRIED_TABLE);
 
+/** A new gateway announces itself this often, once a second. */
+const ANNOUNCEMENTS = 5;
+const DISCARD_PORT = 9;
+
 export interface ConnectorOptions {
   readonly exec: Exec;
   readonly journal: Pick<JournalPort, 'log'>;
@@ -32,6 +39,17 @@ export interface ConnectorOptions {
 function pathMtuOf({ links }: Kernel, { local = '', pathMtu }: Connections): number {
   const link = [...links.values()].find(({ addr_info }) => addr_info?.some((one) => one.local === local));
   return vxlanRoom(pathMtu ?? link?.mtu ?? DEFAULT_VLAN_MTU, local);
+}
+
+/** Makes the kernel ask for a guest's MAC in the name of its gateway. That question tells the guest the gateway's MAC. */
+async function greet(link: string, { from, to }: NonNullable<Cable['greetings']>[number]): Promise<void> {
+  await using socket = createSocket('udp6').unref();
+  await once(socket.bind(0, `${from}%${link}`), 'listening');
+  for (let count = 0; count < ANNOUNCEMENTS; count++) {
+    // A guest that does not run yet has nothing to forget.
+    socket.send('', DISCARD_PORT, `${to}%${link}`, () => undefined);
+    await sleep(1_000, undefined, { ref: false });
+  }
 }
 
 export class Connector {
@@ -154,16 +172,16 @@ export class Connector {
     const before = this.#announced;
     this.#announced = new Set();
     const targets = new Map<string, string>();
-    for (const { name, bridge = name, remote, gateway, hasGateway } of cables) {
-      if (!hasGateway || gateway === undefined || links.get(name)?.ifalias !== mark) continue;
+    const warn = (error: unknown) => journal.log('warn', 'network.notAnnounced', { message: describeError(error) });
+    for (const { name, bridge = name, remote, gateway, hasGateway, greetings = [] } of cables) {
+      if (!hasGateway || links.get(name)?.ifalias !== mark) continue;
       const key = `${name} ${bridge} ${remote}`;
       this.#announced.add(key);
-      if (!before.has(key)) targets.set(bridge, gateway);
+      if (before.has(key)) continue;
+      if (gateway !== undefined) targets.set(bridge, gateway);
+      for (const one of greetings) greet(bridge, one).catch(warn);
     }
-    for (const [link, address] of targets) {
-      arping(exec, ['-U', '-c', '5', '-I', link, address]).catch((error: unknown) =>
-        journal.log('warn', 'network.notAnnounced', { message: describeError(error) }),
-      );
-    }
+    for (const [link, address] of targets)
+      arping(exec, ['-U', '-c', `${ANNOUNCEMENTS}`, '-I', link, address]).catch(warn);
   }
 }

@@ -31,6 +31,20 @@ async function namesTap(command: string, taps: readonly string[]): Promise<boole
   return `${command} ${script}`.split(/[^\w.-]+/).some((word) => taps.includes(word));
 }
 
+/** microvm.nix's handbook adds a line to `tap-up` that puts the tap into a bridge. */
+export async function findNamedBridges(
+  stateDir: string,
+  { units }: NeedsOrder,
+): Promise<NonNullable<FoundNeeds['namedBridges']>> {
+  const found: Record<string, string[]> = {};
+  for (const { vm } of units.filter(({ taps }) => taps.length > 0)) {
+    const script = (await readIfThere(join(stateDir, vm, 'current/bin/tap-up'))) ?? '';
+    const named = script.match(/(?<=\b(?:master|addif)\s+['"]?)[\w.-]+/g);
+    if (named !== null) found[vm] = named;
+  }
+  return found;
+}
+
 async function overridesIn(text: string, unit: Override['unit'], taps: readonly string[]): Promise<Override[]> {
   const found: Override[] = [];
   for (const [, key = '', value = ''] of text.matchAll(GIVING)) {

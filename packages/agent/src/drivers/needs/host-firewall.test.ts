@@ -1,5 +1,9 @@
+import type { HostLink } from '@n3x/core/ports/needs';
 import t from 'tap';
-import { barriersIn, natIn } from './host-firewall.ts';
+import { barriersIn, natIn as natWith } from './host-firewall.ts';
+
+const CARD: HostLink = { name: 'eno1', kind: 'uplink', isUp: true, isExit: true, mtu: 1500, addresses: [] };
+const natIn = (ruleset: string, ...links: HostLink[]) => natWith(ruleset, [CARD, ...links]);
 
 const table = (name: string, ...chains: string[]) => `table ${name} {\n${chains.join('\n')}\n}\n`;
 const chain = (name: string, ...rules: string[]) =>
@@ -52,7 +56,28 @@ t.test('only a firewall for routed packets counts as a filter', async (t) => {
     table('inet fw', chain(name, `type filter hook ${name} priority filter; policy drop;`));
   t.equal(natIn(hook('forward')).filters, true);
   t.equal(natIn(hook('input')).filters, false);
-  t.equal(natIn(table('ip filter', chain('ts-forward', 'ip saddr 100.64.0.0/10 drop'))).filters, false);
+  const jumping = (name: string) =>
+    table(
+      'ip filter',
+      chain('FORWARD', 'type filter hook forward priority filter; policy accept;', `counter jump ${name}`),
+      chain(name, 'ip daddr 192.168.0.0/16 drop'),
+    );
+  t.same(
+    ['sandbox', 'DOCKER-USER', 'DOCKER-ISOLATION-STAGE-1', 'ts-forward'].map((name) => natIn(jumping(name)).filters),
+    [true, true, false, false],
+  );
+});
+
+t.test('NAT into a VPN counts as none', async (t) => {
+  const vpn: HostLink = { ...CARD, name: 'wg0', isTunnel: true };
+  const sources = (rule: string, ...links: HostLink[]) =>
+    natIn(table('ip nat', chain('pre', 'iifname "br1" meta mark set 0x1'), chain('post', rule)), ...links).nat;
+  t.same(sources('iifname "br0" oifname "wg0" masquerade', vpn), []);
+  t.same(sources('iifname "br0" oifname "wg0" masquerade'), [], 'also while it is down');
+  t.same(sources('oifname "wg0" meta mark 0x1 masquerade', vpn), []);
+  t.same(sources('iifname "br0" masquerade', vpn), [], 'a rule of routing may send the guests there');
+  t.same(sources('iifname "br0" masquerade', { ...vpn, isExit: undefined as never }), ['br0']);
+  t.same(sources('iifname "br0" oifname { "wg0", "en*" } masquerade', vpn), ['br0']);
 });
 
 t.test('a table that drops forwarded packets by default is a barrier', async (t) => {

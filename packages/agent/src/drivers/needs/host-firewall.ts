@@ -3,7 +3,8 @@
  * nftables and iptables, of systemd-networkd's `IPMasquerade`, and of plain rules. What it does not recognise counts as no NAT.
  */
 
-import type { HostFirewall } from '@n3x/core/ports/needs';
+import { covers } from '@n3x/core/host/needs/links';
+import type { HostFirewall, HostLink } from '@n3x/core/ports/needs';
 import type { Exec } from '../../base/exec.ts';
 import { BRIDGE_SYSCTLS, droppingTables, isSysctlOn } from '../network/other-firewalls.ts';
 import { call } from '../network/programs.ts';
@@ -11,7 +12,8 @@ import { call } from '../network/programs.ts';
 const TRANSLATES = /\b(?:masquerade|snat)\b/i;
 const SETS_MARK = /mark set|"MARK"/;
 /** Tailscale and Docker drop only what concerns their own links. */
-const FOREIGN_CHAIN = /^\s*chain (?:ts-|DOCKER)/;
+const FOREIGN_CHAIN = /^(?:ts-|DOCKER(?!-USER))/;
+const QUOTED_NAME = /(?<=")[\w.*-]+(?=")/g;
 const RANGE = /\d+(?:\.\d+){3}(?:\/\d+|-[\d.]+)?/g;
 
 /** The sources that one rule names. `table` has the sets that it may refer to. */
@@ -23,25 +25,44 @@ function sourcesIn(rule: string, table: string): string[] {
   const subnets = expand('ip saddr(?! !=)');
   const links = expand('\\biif(?:name)?(?! !=)');
   if (subnets !== undefined) return subnets.match(RANGE) ?? [];
-  if (links !== undefined) return links.match(/(?<=")[\w.*-]+(?=")/g) ?? [];
+  if (links !== undefined) return links.match(QUOTED_NAME) ?? [];
   return TRANSLATES.test(rule) && !/mark|saddr|iif|daddr|ct stat/.test(rule) ? ['*'] : [];
 }
 
+/** Whether a rule of NAT may serve only a VPN. A stand-in would send that traffic in clear. */
+function isForTunnel(rule: string, links: readonly HostLink[]): boolean {
+  const exits = /\boif(?:name)? (\{[^}]*\}|"\S+")/.exec(rule)?.[1]?.match(QUOTED_NAME);
+  if (!exits) return links.some(({ isTunnel, isExit }) => isTunnel && isExit);
+  return !links.some(({ name, isTunnel }) => !isTunnel && exits.some((one) => covers(one, name)));
+}
+
+/** The sources for which one table has NAT. With iptables, NixOS marks them in one rule, and translates in another. */
+function natOf(table: string, links: readonly HostLink[]): string[] {
+  const rules = table.split('\n');
+  const translating = rules.filter((rule) => TRANSLATES.test(rule) && !isForTunnel(rule, links));
+  const usesMarks = translating.some((rule) => rule.includes('mark'));
+  const marking = usesMarks ? rules.filter((rule) => SETS_MARK.test(rule)) : [];
+  return [...translating, ...marking].flatMap((rule) => sourcesIn(rule, table));
+}
+
+/** Whether a table drops packets in a chain that forwarded ones pass. */
+function filtersForwarded(table: string): boolean {
+  const chains = new Map(table.split(/^\s*chain /m).map((text) => [text.split(' ', 1)[0] ?? '', text]));
+  const passed = new Set([...chains].flatMap(([name, text]) => (text.includes('hook forward') ? name : [])));
+  for (const name of passed) {
+    if (FOREIGN_CHAIN.test(name)) continue;
+    const text = chains.get(name) ?? '';
+    if (/\b(?:drop|reject)\b/i.test(text)) return true;
+    for (const [, next = ''] of text.matchAll(/\b(?:jump|goto) ([\w.-]+)/g)) passed.add(next);
+  }
+  return false;
+}
+
 /** Judges the output of `nft list ruleset`. */
-export function natIn(ruleset: string): HostFirewall {
+export function natIn(ruleset: string, links: readonly HostLink[]): HostFirewall {
   const tables = ruleset.split(/^(?=table )/m).filter((table) => /^table (?:ip|inet) (?!n3x)/.test(table));
-  const nat = tables
-    .filter((table) => TRANSLATES.test(table))
-    .flatMap((table) =>
-      table
-        .split('\n')
-        .flatMap((rule) => (TRANSLATES.test(rule) || SETS_MARK.test(rule) ? sourcesIn(rule, table) : [])),
-    );
-  const chains = tables
-    .flatMap((table) => table.split(/^(?=\s*chain )/m))
-    .filter((chain) => !FOREIGN_CHAIN.test(chain));
-  const filters = chains.some((chain) => /forward/i.test(chain) && /\b(?:drop|reject)\b/i.test(chain));
-  return { nat: [...new Set(nat)].sort(), filters };
+  const nat = tables.flatMap((table) => natOf(table, links));
+  return { nat: [...new Set(nat)].sort(), filters: tables.some(filtersForwarded) };
 }
 
 /** Judges the same output. With `hasNetfilter`, the tables for IPv4 also get what only crosses a bridge. */
@@ -52,14 +73,14 @@ export function barriersIn(ruleset: string, hasNetfilter: boolean): NonNullable<
     .flatMap((text) =>
       droppingTables(text).map((table) => ({
         table,
-        links: [...new Set(text.match(/(?<=")[\w.*-]+(?=")/g))],
+        links: [...new Set(text.match(QUOTED_NAME))],
         // iptables' usual exception for bridges.
         judgesBridges: table.startsWith('bridge ') || (hasNetfilter && !/physdev/i.test(text)),
       })),
     );
 }
 
-export async function readFirewall(exec: Exec): Promise<HostFirewall> {
+export async function readFirewall(exec: Exec, links: readonly HostLink[]): Promise<HostFirewall> {
   const { stdout } = await call(exec, ['nft', '--stateless', 'list', 'ruleset']);
-  return { ...natIn(stdout), barriers: barriersIn(stdout, await isSysctlOn(BRIDGE_SYSCTLS.ip)) };
+  return { ...natIn(stdout, links), barriers: barriersIn(stdout, await isSysctlOn(BRIDGE_SYSCTLS.ip)) };
 }

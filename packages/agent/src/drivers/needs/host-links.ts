@@ -12,6 +12,11 @@ import { call, run } from '../network/programs.ts';
 /** The names that systemd-nspawn, Docker and others give to the host's ends of their veths. */
 const CONTAINER_LINK = /^(?:veth|v[bez]-)/;
 
+/** A DHCP client that gets no answer makes up an address there. */
+const IPV4_LINK_LOCAL = '169.254.0.0/16';
+/** OpenVPN covers all addresses with two halves. */
+const DEFAULT_ROUTES = ['default', '0.0.0.0/1'];
+
 const routesSchema = z.array(
   z.looseObject({
     dst: z.string(),
@@ -31,6 +36,8 @@ export type Route = z.infer<typeof routesSchema>[number];
 /** What the kernel says, with all links of n3x. */
 export interface Kernel extends FoundLinks {
   readonly routes: readonly Route[];
+  /** The links with a default route of IPv4, in any table. */
+  readonly exits: ReadonlySet<string | undefined>;
   readonly neighbours: z.infer<typeof neighboursSchema>;
   readonly vlans: PortVlans;
 }
@@ -53,23 +60,27 @@ export async function readKernel(exec: Exec): Promise<Kernel> {
     run(exec, ['ip', '-json', '-4', 'neighbour', 'show']),
   ]);
   const found = parseLinks(links, '');
-  const withPrefix = (text: string, prefix: number) =>
-    routesSchema
-      .parse(JSON.parse(text || '[]'))
-      .filter(({ dst, type, protocol }) => dst !== 'default' && type === undefined && protocol !== 'kernel')
+  const parse = (text: string) => routesSchema.parse(JSON.parse(text || '[]')).filter(({ type }) => type === undefined);
+  const withPrefix = (routes: readonly Route[], prefix: number) =>
+    routes
+      .filter(({ dst, protocol }) => dst !== 'default' && dst !== IPV4_LINK_LOCAL && protocol !== 'kernel')
       .map((route) => (route.dst.includes('/') ? route : { ...route, dst: `${route.dst}/${prefix}` }));
+  const ipv4 = parse(routes4);
   return {
     ...found,
-    routes: [...withPrefix(routes4, 32), ...withPrefix(routes6, 128)],
+    routes: [...withPrefix(ipv4, 32), ...withPrefix(parse(routes6), 128)],
+    exits: new Set(ipv4.filter(({ dst }) => DEFAULT_ROUTES.includes(dst)).map(({ dev }) => dev)),
     neighbours: neighboursSchema.parse(JSON.parse(neighbours || '[]')),
     vlans: [...found.links.values()].some(filtersVlans) ? await readPortVlans(exec) : new Map(),
   };
 }
 
-/** The addresses of a link, without those that the kernel makes up. The admin's link-local ones are short, like `fe80::1`. */
+/** The addresses of a link, without those that the kernel or a DHCP client makes up. The admin's link-local ones are short, like `fe80::1`. */
 export function lastingAddresses({ addr_info = [] }: Link): string[] {
   return addr_info.flatMap(({ local = '', prefixlen, scope, dynamic }) => {
-    const isMadeUp = local.includes(':') && (dynamic === true || (scope === 'link' && local.length > 10));
+    const isMadeUp = local.includes(':')
+      ? dynamic === true || (scope === 'link' && local.length > 10)
+      : local.startsWith('169.254.') && prefixlen === 16;
     return local === '' || scope === 'host' || isMadeUp ? [] : `${local}/${prefixlen}`;
   });
 }
@@ -110,6 +121,7 @@ async function describeLink(kernel: Kernel, link: Link): Promise<HostLink> {
     mtu,
     addresses: lastingAddresses(link),
     ...(link['link_type'] === 'none' && { isTunnel: true }),
+    ...(kernel.exits.has(name) && { isExit: true }),
     ...(master && { master }),
     ...(vlan && { vlan }),
     ...(portVlans && { portVlans }),

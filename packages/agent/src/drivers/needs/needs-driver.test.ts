@@ -11,6 +11,7 @@ t.test('while only a file is missing, it looks for that alone', async (t) => {
     peerId: 'one',
     journal: { log: (...line) => t.fail(JSON.stringify(line)) },
     directory,
+    stateDir: directory,
     exec: async (argv) => {
       programs.push(argv.join(' '));
       return argv.includes('monitor')

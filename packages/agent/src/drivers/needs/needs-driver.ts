@@ -10,7 +10,7 @@ import { type Exec, exec } from '../../base/exec.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { CARRIED_MARK } from '../network/links.ts';
 import { Connector } from './connector.ts';
-import { findOverrides, findPaths } from './host-files.ts';
+import { findNamedBridges, findOverrides, findPaths } from './host-files.ts';
 import { readFirewall } from './host-firewall.ts';
 import { hostLinksOf, readKernel } from './host-links.ts';
 
@@ -43,6 +43,8 @@ export interface NeedsDriverOptions {
   readonly journal: Pick<JournalPort, 'log'>;
   /** That of n3xd's socket. */
   readonly directory: string;
+  /** microvm.nix's. */
+  readonly stateDir: string;
   readonly onObserved: (found: FoundNeeds) => void;
   readonly exec?: Exec;
 }
@@ -108,13 +110,14 @@ export class NeedsDriver implements NeedsPort {
     const known = this.#known;
     const network = known.links ?? (await this.#keepLinks(order));
     if (Object.keys(network.problems).length === 0) known.links = network;
-    known.firewall ??= order.watchesLinks ? await readFirewall(this.#exec) : NO_FIREWALL;
+    known.firewall ??= order.watchesLinks ? await readFirewall(this.#exec, network.links) : NO_FIREWALL;
     const paths = await this.#findPaths(order);
     const overrides = await findOverrides(UNIT_DIRECTORIES, order);
+    const namedBridges = await findNamedBridges(this.#options.stateDir, order);
     const isWaiting = Object.values(paths).some((one) => one !== 'filled') || Object.keys(network.problems).length > 0;
     const isNeeded = order.watchesLinks || order.paths.length + order.units.length > 0;
     this.#lookAgain(isWaiting ? WAITING_MS : isNeeded ? RESTING_MS : undefined);
-    return { tokens: order.tokens, ...network, ...known.firewall, paths, overrides };
+    return { tokens: order.tokens, ...network, ...known.firewall, paths, overrides, namedBridges };
   }
 
   /** A path that does not answer in time counts as missing. */

@@ -84,7 +84,9 @@ export function setupOf(
   const known = (name: string) => recorded.find(({ link }) => link === name);
   const taps = ownTaps(vm).map(({ name, mac }) => {
     const seen = known(name) === undefined || settled(name) ? tapAttachment(found, name) : undefined;
-    return seen === undefined ? known(name) : withLease(vm, found, seen, mac, known(name)?.leased);
+    if (seen === undefined) return known(name);
+    const isNamed = found.namedBridges?.[vm.name]?.includes(seen.bridge ?? '');
+    return withLease(vm, found, { ...seen, ...(isNamed && { isNamed }) }, mac, known(name)?.leased);
   });
   const parents = parentLinks(vm).map((name) => parentAttachment(found, name) ?? known(name));
   const attachments = [...taps, ...parents].flatMap((one) => attachmentSchema.safeParse(one).data ?? []);

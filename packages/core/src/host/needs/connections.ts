@@ -6,7 +6,7 @@ import type { Cable, CarriedBridge, Connections, TapPlug } from '../../ports/nee
 import { type CarriedTap, carriedTaps } from '../networks/carried.ts';
 import { peerAddress, underlayOf } from '../networks/paths.ts';
 import { carryLack, routesThroughOrigin, type Site, sameNetworkOn, twinBridge } from './lacks.ts';
-import { isIpv4, withoutPrefix } from './links.ts';
+import { isIpv4, linkNamed, withoutPrefix } from './links.ts';
 
 /** Maximum number of hosts that reach carried guests without being their gateway. They share a range of source ports. */
 const REACHING_MAX = 32;
@@ -22,7 +22,14 @@ function portOf({ attachment: { portVlans, isIsolated } }: CarriedTap) {
   return { ...(portVlans && { portVlans }), ...(isIsolated && { isIsolated }) };
 }
 
-function cableOf({ state, hostId }: Site, { attachment, vni, host, gateway }: CarriedTap): Cable {
+function greetingsOf({ vm, attachment }: CarriedTap): Pick<Cable, 'greetings'> {
+  const to = guestAddresses(vm, attachment).find((one) => !isIpv4(one));
+  const own = attachment.addresses.filter((one) => !isIpv4(one));
+  return to === undefined ? {} : { greetings: own.map((one) => ({ from: withoutPrefix(one), to })) };
+}
+
+function cableOf({ state, hostId }: Site, tap: CarriedTap): Cable {
+  const { attachment, vni, host, gateway } = tap;
   const { link, mtu = DEFAULT_VLAN_MTU, addresses } = attachment;
   const otherEnd = host.id === hostId ? gateway : host;
   const self = state.host(hostId);
@@ -35,6 +42,7 @@ function cableOf({ state, hostId }: Site, { attachment, vni, host, gateway }: Ca
     mtu,
     ...(remote && { remote }),
     ...(address && { gateway: withoutPrefix(address) }),
+    ...(gateway.id === hostId && greetingsOf(tap)),
     hasGateway: gateway.id === hostId,
     hasGuest: host.id === hostId,
   };
@@ -119,6 +127,19 @@ function lanParts({ state, hostId, found }: Site): Pick<Connections, 'plugs' | '
   return { plugs, altnames: [...altnames].map(([name, link]) => ({ link, name })) };
 }
 
+/** Further names for the bridges of these plugs, under which the scripts of their guests find them. */
+function bridgeNames({ state, hostId, found }: Site, plugs: readonly TapPlug[]): Connections['altnames'] {
+  const names = new Map<string, string>();
+  for (const { link, bridge, isNamed } of plugs.length === 0
+    ? []
+    : [...state.vmsOnHost(hostId)].flatMap(attachmentsOf)) {
+    const plug = plugs.find(({ tap }) => tap === link);
+    if (isNamed && bridge !== undefined && plug !== undefined && linkNamed(found, bridge) === undefined)
+      names.set(bridge, plug.bridge);
+  }
+  return [...names].map(([name, link]) => ({ link, name }));
+}
+
 export function connectionsOf(site: Site): Connections {
   const { state, hostId } = site;
   const all = carriedTaps(state);
@@ -135,11 +156,12 @@ export function connectionsOf(site: Site): Connections {
   );
   const lan = lanParts(site);
   const self = hosts.find(({ id }) => id === hostId);
+  const plugs = [...lan.plugs, ...parts.flatMap(({ plug }) => plug ?? [])];
   return {
-    plugs: [...lan.plugs, ...parts.flatMap(({ plug }) => plug ?? [])],
+    plugs,
     bridges: [...bridges.values()],
     cables: parts.flatMap(({ cable }) => cable ?? []),
-    altnames: lan.altnames,
+    altnames: [...new Map([...bridgeNames(site, plugs), ...lan.altnames].map((one) => [one.name, one])).values()],
     ...(self === undefined ? { local: undefined, peers: [] } : underlayOf(state, self)),
     hostIds,
     hostId,

@@ -213,6 +213,12 @@ export function carryLack(site: Site, vm: Vm, attachment: Attachment): Lack | un
       why: `cannot make links, and ${what}`,
       wayOut: 'install iproute2, nftables and dnsmasq, and restart n3xd',
     };
+  // systemd's 80-vm-vt.network gives these their DHCP server, and matches no VXLAN.
+  if (attachment.type === 'routed' && attachment.link.startsWith('vt-'))
+    return {
+      why: `cannot get the DHCP server that systemd gives the tap ${attachment.link} on ${origin}`,
+      wayOut: `put that tap into a bridge on ${origin}, and then try again`,
+    };
   const use = otherUse(site, vm, attachment);
   if (use !== undefined) return { why: `${use}, but ${what}`, wayOut: `choose another subnet on ${origin}, or` };
   const user = addressUser(site, vm, guestAddresses(vm, attachment));

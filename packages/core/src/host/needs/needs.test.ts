@@ -190,6 +190,16 @@ t.test('a firewall that would drop what the guest sends is a lack', async (t) =>
   t.same([count(NAT, true, 'n3-br*'), count(hostOnly, true, 'n3-*'), count(LAN, true, 'br0')], [0, 0, 0]);
 });
 
+t.test('a bridge that a guest names in its tap-up has that name on each host', async (t) => {
+  const links = [link('vm-db', 'tap', { master: 'br0' }), link('br0', 'bridge', { addresses: ['10.1.0.1/24'] })];
+  const setup = setupOf(running().db, 1, host(links, { namedBridges: { db: ['br0'] } }), () => true);
+  const lab = running(TAP, setup);
+  moveAway(lab);
+  const on = (found: FoundNeeds) => connectionsOf({ state: lab.state, hostId: 2, found });
+  t.same(on(host([])).altnames, [{ link: on(host([])).plugs[0]?.bridge, name: 'br0' }]);
+  t.same(on(host([link('br0', 'bridge')])).altnames, []);
+});
+
 t.test('no host has two taps of one name', async (t) => {
   const lab = running(TAP, { attachments: [NAT] });
   const { name, uid } = addTwin(lab, 2);

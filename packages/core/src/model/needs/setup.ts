@@ -26,6 +26,8 @@ export const attachmentSchema = z.strictObject({
   /** The tap, or the link that the configuration names. */
   link: linkNameSchema,
   bridge: linkNameSchema.optional(),
+  /** Set if the guest's `tap-up` names that bridge, and so fails on a host where no link has its name. */
+  isNamed: z.literal(true).optional(),
   /** For `private` and `routed`: the host's addresses there, with their prefixes. Otherwise its IPv4 subnets there. */
   addresses: z.array(prefixSchema).max(SETUP_MAX),
   /** The destinations that the host routes into the tap. */
