@@ -167,22 +167,23 @@ async function measure({ type, files = 0, mib = 0 }: Case): Promise<Figure[]> {
   ];
 }
 
-/** Runs the measurement. It needs 40 GiB on the disk, and takes half an hour. `N3X_BENCH_MIB` scales it down from 4096. */
-export async function benchFolders(): Promise<Figure[]> {
+/** `N3X_BENCH_MIB` scales the measurements down from 4096. */
+function scaled(): { mib: number; files: number } {
   const mib = benchMib(4_096);
-  const files = Math.round((100_000 * mib) / 4_096);
-  const cases: Case[] = [
-    { type: 'ext4', files },
-    { type: 'btrfs', files },
-    { type: 'ext4', mib },
-    { type: 'ext4', files: 10 * files },
+  return { mib, files: Math.round((100_000 * mib) / 4_096) };
+}
+
+/** It needs 40 GiB on the disk, and takes 20 minutes. */
+export async function benchFolders(): Promise<Figure[]> {
+  const { mib, files } = scaled();
+  return [
+    ...(await measure({ type: 'ext4', files })),
+    ...(await measure({ type: 'btrfs', files })),
+    ...(await measure({ type: 'ext4', mib })),
   ];
-  const figures: Figure[] = [];
-  for (const one of cases) {
-    const measured = await measure(one);
-    // The last case takes longer than all others together.
-    for (const { name, value, unit } of measured) process.stderr.write(`${name}: ${value} ${unit}\n`);
-    figures.push(...measured);
-  }
-  return figures;
+}
+
+/** It needs 45 GiB on the disk. */
+export function benchMillionFiles(): Promise<Figure[]> {
+  return measure({ type: 'ext4', files: 10 * scaled().files });
 }

@@ -27,7 +27,7 @@ import type { Figure } from './figure.ts';
 import { benchFlake } from './flake.ts';
 import { benchFleet } from './fleet/recovery.ts';
 import { benchFleetRollout } from './fleet/rollout.ts';
-import { benchFolders } from './folders.ts';
+import { benchFolders, benchMillionFiles } from './folders.ts';
 import { benchForecasts } from './forecasts.ts';
 import { benchGuestLimits } from './guest-limits.ts';
 import { benchGuests } from './guests.ts';
@@ -110,6 +110,7 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   pools: benchPoolMoves,
   replicas: benchReplicas,
   folders: benchFolders,
+  million: benchMillionFiles,
   simulator: benchSimulator,
   snapshots: benchSnapshots,
   standby: benchStandby,

@@ -96,6 +96,7 @@ export const SECTIONS = {
     about:
       'Between two rounds, 200 small files change, or 200 blocks of the large one. A round of n3x takes a snapshot of a running QEMU with the folder and two images, has it read, and ends it. rsync runs over ssh and syncs, and restic reads the live folder: neither gets one moment. All is on one loop file, without the cluster.',
   },
+  million: { title: 'A folder with a million files', about: 'As for the other folders, with one later round.' },
   aging: {
     title: 'Replicas of aged disks',
     about:

@@ -21,7 +21,7 @@ import { SNAPSHOT_USER } from './snapshot-users.ts';
 const GUEST_COUNT = 6;
 /** The VPN is up for this time in ms, and then down for as long. */
 const VPN_PHASE_MS = 5_000;
-/** This guest does not come up on any host that a move brings it to. */
+/** This guest does not come up on any host that a move brings it to, unless an evacuation bars its way back. */
 const HOMESICK = 'needy1';
 
 /** Returns the workload, by name. `next` is what the ordinary clients do meanwhile. */
@@ -98,7 +98,8 @@ export class NeedsFeature implements WorkloadFeature {
         const perform: DriverPort['perform'] = (token, action) => {
           const isHomesick = action.type === 'start' && action.vm.name === HOMESICK;
           const back = isHomesick ? host.loop?.state.vm(HOMESICK)?.wayBack?.hostId : undefined;
-          if (back === undefined || back === host.id) return given.driver.perform(token, action);
+          const isBarred = host.loop?.state.host(back)?.drain?.mode === 'evacuate';
+          if (back === undefined || back === host.id || isBarred) return given.driver.perform(token, action);
           const outcome = { ok: false, reason: 'StartFailed', message: 'it misses its host', retriable: true } as const;
           this.#world().timeline.after(10, () => deliver({ type: 'driverDone', token, outcome }));
         };

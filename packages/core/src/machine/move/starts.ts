@@ -62,11 +62,12 @@ export function unstartedVms(state: ClusterState): Vm[] {
  * goes back to a host whose drain is complete.
  */
 export function unstartedFrom(state: ClusterState, hostId: number): Vm[] {
+  const takesBack = state.host(hostId)?.drain?.mode !== 'evacuate';
   return [...state.indexes.unstarted.union(state.indexes.withWayBack)]
     .sort()
     .flatMap((name) => state.vm(name) ?? [])
     .filter((vm) => vm.power === 'running' && !vm.deleting && vm.assignment?.hostId !== hostId)
-    .filter(({ stoppedOn, wayBack }) => stoppedOn === hostId || wayBack?.hostId === hostId);
+    .filter(({ stoppedOn, wayBack }) => stoppedOn === hostId || (takesBack && wayBack?.hostId === hostId));
 }
 
 /**

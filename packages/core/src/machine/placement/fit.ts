@@ -218,9 +218,14 @@ function networkMisfit({ spec: { source }, allocation: { addresses } }: Vm, fact
   return undefined;
 }
 
-/** Whether the VM did not come up after it had left this host. A cordon does not keep it out, unless the host was found empty. */
-export function isGoingBackTo({ wayBack, failedOn }: Vm, { id, drain }: Host): boolean {
-  return wayBack?.hostId === id && failedOn?.generation === wayBack.generation && drain?.outcome !== 'drained';
+/** Whether the host must stay empty: a user has been told that it is drained, or has asked to evacuate it. */
+export function isEmptied({ drain }: Host): boolean {
+  return drain?.mode === 'evacuate' || drain?.outcome === 'drained';
+}
+
+/** Whether the VM did not come up after it had left this host. A cordon does not keep it out. */
+export function isGoingBackTo({ wayBack, failedOn }: Vm, host: Host): boolean {
+  return wayBack?.hostId === host.id && failedOn?.generation === wayBack.generation && !isEmptied(host);
 }
 
 /** Rules about the host itself, independent of the VMs on it. */

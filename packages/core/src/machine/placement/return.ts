@@ -8,12 +8,7 @@ import type { Host } from '../../model/host/host.ts';
 import { formerEpoch } from '../../model/vm/frozen.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import type { Loads } from '../state/occupancy.ts';
-import { type Misfit, misfits } from './fit.ts';
-
-/** Whether the host must stay empty: a user has been told that it is drained, or has asked to evacuate it. */
-function isEmptied({ drain }: Host): boolean {
-  return drain?.mode === 'evacuate' || drain?.outcome === 'drained';
-}
+import { isEmptied, type Misfit, misfits } from './fit.ts';
 
 /** Like {@link misfits}, but without the rules that keep only new VMs away, if the VM returns to this host. */
 export function misfitsOfReturn(vm: Vm, host: Host, loads: Loads): readonly Misfit[] {
