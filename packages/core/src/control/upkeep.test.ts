@@ -348,7 +348,12 @@ t.test('a drain is not complete while a VM may still go back', async (t) => {
     lab.report('a', 'starting', { pid: 7 });
     lab.lead();
     t.equal(lab.state.host(1)?.drain?.outcome, undefined);
-    lab.report('a', 'running', { pid: 7 });
+    if (isMigrated) lab.report('a', 'running', { pid: 7 });
+    else
+      lab.report('a', 'stopped', {
+        reason: 'Exited',
+        halt: { phase: 'stopped', reason: 'Exited', message: '', generation: 1, restarts: 0 },
+      });
     lab.lead();
     t.equal(lab.state.host(1)?.drain?.outcome, 'drained');
   }

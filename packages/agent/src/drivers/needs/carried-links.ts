@@ -40,7 +40,10 @@ function inTables({ routes }: Kernel, name: string, dst: string): string[] {
   const range = parseSubnet(dst);
   const tables = routes.flatMap((other) => {
     const wider = other.table === undefined || other.dev === name ? undefined : parseSubnet(other.dst);
-    return range && wider && wider.prefix < range.prefix && contains(wider, range) ? [other.table] : [];
+    // IPv6 has no order among equal routes.
+    const isBeaten =
+      range && wider && contains(wider, range) && (range.family === 'ipv4' || wider.prefix < range.prefix);
+    return isBeaten ? [other.table] : [];
   });
   return [undefined, ...new Set(tables)].map((table) => routeText({ dst, table }));
 }
@@ -50,7 +53,7 @@ function routingCommands(kernel: Kernel, name: string, link: Link | undefined, w
   // The host's own configuration may add more to a link that has a tap's name.
   const isOwn = name.startsWith('n3-');
   const reached = reaches?.addresses.map((one) => `${one}/32`) ?? [];
-  const routes = [...(wanted.routes ?? []).flatMap((one) => (isOwn ? inTables(kernel, name, one) : one)), ...reached];
+  const routes = [...(wanted.routes ?? []), ...reached].flatMap((one) => (isOwn ? inTables(kernel, name, one) : one));
   const has = link === undefined ? [] : lastingAddresses(link);
   const hasRoutes = link === undefined ? [] : kernel.routes.filter(({ dev }) => dev === name).map(routeText);
   const isKnown = (address: string) =>
@@ -62,7 +65,9 @@ function routingCommands(kernel: Kernel, name: string, link: Link | undefined, w
     ...addresses
       .filter((one) => !has.includes(one))
       .map((one) => `address replace ${one} dev ${name}${flags}${one.includes(':') ? ' nodad' : ''}`),
-    ...routes.filter((one) => !hasRoutes.includes(one)).map((one) => `route replace ${one} dev ${name}`),
+    ...routes
+      .filter((one) => !hasRoutes.includes(one))
+      .map((one) => `route ${one.includes(' table ') ? 'prepend' : 'replace'} ${one} dev ${name}`),
     ...(reaches?.addresses ?? [])
       .filter((one) => !isKnown(one))
       .map((one) => `neighbour replace ${one} lladdr ${reaches?.mac} dev ${name} nud permanent`),

@@ -139,18 +139,22 @@ function routedTable(wanted: Connections): string[] {
   ]);
   const hostOnly = quoted(standIns.filter(({ gateway }) => gateway?.outside === undefined).map(({ name }) => name));
   const confined = quoted(standIns.filter(({ gateway }) => gateway?.outside !== 'any').map(({ name }) => name));
+  const isService = 'meta l4proto != { icmp, ipv6-icmp } th dport != { 53, 67 }';
   const established = 'ct state established,related accept';
   return [
     ...chain(
       'from',
       [
+        // Nothing checks the IPv6 sources of these guests, so one could pose as another host.
+        `iifname "n3-br*" udp dport ${VXLAN_PORT} drop`,
         ...cables.flatMap((cable) => cableRules(wanted, cable)),
         established,
         ...anyOf('iifname', quiet, 'drop'),
         // The host's name server would lead outside.
         ...anyOf('iifname', hostOnly, `${TO_NAME_SERVER} reject`),
         // A guest that is kept from the LAN is kept from this host's services too.
-        ...anyOf('iifname', confined, 'meta l4proto != { icmp, ipv6-icmp } th dport != { 53, 67 } reject'),
+        ...anyOf('iifname', confined, `${isService} reject`),
+        ...anyOf('meta nfproto ipv6 iifname', standInNames, `${isService} reject`),
       ],
       'filter hook input priority -6',
     ),

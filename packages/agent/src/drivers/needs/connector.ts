@@ -41,14 +41,18 @@ function pathMtuOf({ links }: Kernel, { local = '', pathMtu }: Connections): num
   return vxlanRoom(pathMtu ?? link?.mtu ?? DEFAULT_VLAN_MTU, local);
 }
 
-/** Makes the kernel ask for a guest's MAC in the name of its gateway. That question tells the guest the gateway's MAC. */
-async function greet(link: string, { from, to }: NonNullable<Cable['greetings']>[number]): Promise<void> {
-  await using socket = createSocket('udp6').unref();
-  await once(socket.bind(0, `${from}%${link}`), 'listening');
+/** Makes the kernel ask for a guest's MAC from each address of its gateway. That question tells the guest the gateway's MAC. */
+async function greet(exec: Exec, link: string, greetings: NonNullable<Cable['greetings']>): Promise<void> {
   for (let count = 0; count < ANNOUNCEMENTS; count++) {
-    // A guest that does not run yet has nothing to forget.
-    socket.send('', DISCARD_PORT, `${to}%${link}`, () => undefined);
-    await sleep(1_000, undefined, { ref: false });
+    for (const { from, to } of greetings) {
+      // The kernel asks only for a neighbour that it does not know.
+      await run(exec, ['ip', '-6', 'neighbour', 'flush', 'to', to, 'dev', link]);
+      await using socket = createSocket('udp6').unref();
+      await once(socket.bind(0, `${from}%${link}`), 'listening');
+      // A guest that does not run yet has nothing to forget.
+      socket.send('', DISCARD_PORT, `${to}%${link}`, () => undefined);
+      await sleep(1_000 / greetings.length, undefined, { ref: false });
+    }
   }
 }
 
@@ -179,7 +183,7 @@ export class Connector {
       this.#announced.add(key);
       if (before.has(key)) continue;
       if (gateway !== undefined) targets.set(bridge, gateway);
-      for (const one of greetings) greet(bridge, one).catch(warn);
+      greet(exec, bridge, greetings).catch(warn);
     }
     for (const [link, address] of targets)
       arping(exec, ['-U', '-c', `${ANNOUNCEMENTS}`, '-I', link, address]).catch(warn);

@@ -75,6 +75,8 @@ t.test('NAT into a VPN counts as none', async (t) => {
   t.same(sources('iifname "br0" oifname "wg0" masquerade', vpn), []);
   t.same(sources('iifname "br0" oifname "wg0" masquerade'), [], 'also while it is down');
   t.same(sources('oifname "wg0" meta mark 0x1 masquerade', vpn), []);
+  const marking = chain('pre', 'iifname "br0" meta mark set 0x1');
+  t.same(natIn(table('ip nat', marking, chain('ts-postrouting', 'meta mark 0x40000 masquerade'))).nat, []);
   t.same(sources('iifname "br0" masquerade', vpn), [], 'a rule of routing may send the guests there');
   t.same(sources('iifname "br0" masquerade', { ...vpn, isExit: undefined as never }), ['br0']);
   t.same(sources('iifname "br0" oifname { "wg0", "en*" } masquerade', vpn), ['br0']);
@@ -85,6 +87,14 @@ t.test('a table that drops forwarded packets by default is a barrier', async (t)
     table(name, chain('FORWARD', 'type filter hook forward priority filter; policy drop;', ...rules));
   const docker = dropping('ip filter', 'iifname "docker0" accept');
   t.same(barriersIn(docker, false), [{ table: 'ip filter', links: ['docker0'], judgesBridges: false }]);
+  const forward = chain('FORWARD', 'type filter hook forward priority filter; policy drop;', 'jump DOCKER-USER');
+  const nixos = table(
+    'ip filter',
+    chain('nixos-fw', 'iifname "n3-br*" accept'),
+    forward,
+    chain('DOCKER-USER', 'iifname "a"'),
+  );
+  t.same(barriersIn(nixos, false)[0]?.links, ['a'], 'a rule for the input opens nothing');
   const judges = (ruleset: string, hasNetfilter: boolean) =>
     barriersIn(ruleset, hasNetfilter).map(({ judgesBridges }) => judgesBridges);
   t.same(judges(docker, true), [true]);

@@ -6,13 +6,15 @@
 import { covers } from '@n3x/core/host/needs/links';
 import type { HostFirewall, HostLink } from '@n3x/core/ports/needs';
 import type { Exec } from '../../base/exec.ts';
-import { BRIDGE_SYSCTLS, droppingTables, isSysctlOn } from '../network/other-firewalls.ts';
+import { BRIDGE_SYSCTLS, chainsOf, droppingTables, forwardRules, isSysctlOn } from '../network/other-firewalls.ts';
 import { call } from '../network/programs.ts';
 
 const TRANSLATES = /\b(?:masquerade|snat)\b/i;
 const SETS_MARK = /mark set|"MARK"/;
 /** Tailscale and Docker drop only what concerns their own links. */
 const FOREIGN_CHAIN = /^(?:ts-|DOCKER(?!-USER))/;
+/** Tailscale, Kubernetes and Podman translate what has their own marks. */
+const OWN_MARKS_CHAIN = /^(?:ts-|KUBE-|CNI-|NETAVARK)/;
 const QUOTED_NAME = /(?<=")[\w.*-]+(?=")/g;
 const RANGE = /\d+(?:\.\d+){3}(?:\/\d+|-[\d.]+)?/g;
 
@@ -38,31 +40,19 @@ function isForTunnel(rule: string, links: readonly HostLink[]): boolean {
 
 /** The sources for which one table has NAT. With iptables, NixOS marks them in one rule, and translates in another. */
 function natOf(table: string, links: readonly HostLink[]): string[] {
-  const rules = table.split('\n');
+  const rules = [...chainsOf(table)].flatMap(([name, text]) => (OWN_MARKS_CHAIN.test(name) ? [] : text.split('\n')));
   const translating = rules.filter((rule) => TRANSLATES.test(rule) && !isForTunnel(rule, links));
   const usesMarks = translating.some((rule) => rule.includes('mark'));
   const marking = usesMarks ? rules.filter((rule) => SETS_MARK.test(rule)) : [];
   return [...translating, ...marking].flatMap((rule) => sourcesIn(rule, table));
 }
 
-/** Whether a table drops packets in a chain that forwarded ones pass. */
-function filtersForwarded(table: string): boolean {
-  const chains = new Map(table.split(/^\s*chain /m).map((text) => [text.split(' ', 1)[0] ?? '', text]));
-  const passed = new Set([...chains].flatMap(([name, text]) => (text.includes('hook forward') ? name : [])));
-  for (const name of passed) {
-    if (FOREIGN_CHAIN.test(name)) continue;
-    const text = chains.get(name) ?? '';
-    if (/\b(?:drop|reject)\b/i.test(text)) return true;
-    for (const [, next = ''] of text.matchAll(/\b(?:jump|goto) ([\w.-]+)/g)) passed.add(next);
-  }
-  return false;
-}
-
 /** Judges the output of `nft list ruleset`. */
 export function natIn(ruleset: string, links: readonly HostLink[]): HostFirewall {
   const tables = ruleset.split(/^(?=table )/m).filter((table) => /^table (?:ip|inet) (?!n3x)/.test(table));
   const nat = tables.flatMap((table) => natOf(table, links));
-  return { nat: [...new Set(nat)].sort(), filters: tables.some(filtersForwarded) };
+  const filters = tables.some((table) => /\b(?:drop|reject)\b/i.test(forwardRules(table, FOREIGN_CHAIN)));
+  return { nat: [...new Set(nat)].sort(), filters };
 }
 
 /** Judges the same output. With `hasNetfilter`, the tables for IPv4 also get what only crosses a bridge. */
@@ -73,7 +63,7 @@ export function barriersIn(ruleset: string, hasNetfilter: boolean): NonNullable<
     .flatMap((text) =>
       droppingTables(text).map((table) => ({
         table,
-        links: [...new Set(text.match(QUOTED_NAME))],
+        links: [...new Set(forwardRules(text).match(QUOTED_NAME))],
         // iptables' usual exception for bridges.
         judgesBridges: table.startsWith('bridge ') || (hasNetfilter && !/physdev/i.test(text)),
       })),

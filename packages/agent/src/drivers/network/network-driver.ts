@@ -252,7 +252,10 @@ export class NetworkDriver implements NetworkPort {
   /** The fact `networkProblems`. Blocked VLANs have their own. */
   #listProblems(wanted: HostNetworks, observed: readonly ObservedNetwork[]): NetworkProblem[] {
     const blocked = new Set(this.#facts.blockedNetworks?.map(({ network }) => network));
-    const ofNames = wanted.networks.length === 0 ? undefined : [...this.#nameProblems.values()].find(Boolean);
+    const ofNames =
+      wanted.networks.length + (wanted.standIns?.length ?? 0) === 0
+        ? undefined
+        : [...this.#nameProblems.values()].find(Boolean);
     return [
       ...(ofNames === undefined ? [] : [{ message: `its name server for guests fails: ${ofNames}`.slice(0, 512) }]),
       ...observed

@@ -36,6 +36,21 @@ export function droppingTables(chains: string): string[] {
   return [...found];
 }
 
+/** The text of each chain of a table, by its name. */
+export function chainsOf(table: string): Map<string, string> {
+  return new Map(table.split(/^\s*chain /m).map((text) => [text.split(' ', 1)[0] ?? '', text]));
+}
+
+/** The text of those chains of a table that forwarded packets pass, without the `ignored` ones. */
+export function forwardRules(table: string, ignored?: RegExp): string {
+  const chains = chainsOf(table);
+  const passed = new Set([...chains].flatMap(([name, text]) => (text.includes('hook forward') ? name : [])));
+  for (const name of passed)
+    for (const [, next = ''] of chains.get(name)?.matchAll(/\b(?:jump|goto) ([\w.-]+)/g) ?? [])
+      if (ignored?.test(next) !== true) passed.add(next);
+  return [...passed].map((name) => chains.get(name)).join('\n');
+}
+
 /** Describes how another firewall blocks guests, for a user. `table` drops the packets, as in `ip filter`. */
 interface Hindrance {
   readonly message: string;
@@ -136,7 +151,7 @@ export async function findHindrance(exec: Exec, chains: string, wanted: HostNetw
     }
     // A table that names n3x's links is assumed to accept their packets. An IP table matters only if the host has
     // networks of n3x.
-    if (stdout.includes('n3-') || (networks.length === 0 && !table.startsWith('bridge '))) continue;
+    if (forwardRules(stdout).includes('n3-') || (networks.length === 0 && !table.startsWith('bridge '))) continue;
     if (table.startsWith('bridge '))
       return { table, message: `table ${table} drops packets between VMs: make it accept those from and to n3-*` };
     const where = filtersBridges ? ', through br_netfilter also between them' : '';

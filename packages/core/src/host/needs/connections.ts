@@ -132,7 +132,7 @@ function bridgeNames({ state, hostId, found }: Site, plugs: readonly TapPlug[]):
   const names = new Map<string, string>();
   for (const { link, bridge, isNamed } of plugs.length === 0
     ? []
-    : [...state.vmsOnHost(hostId)].flatMap(attachmentsOf)) {
+    : [...state.vmsOnHost(hostId), ...state.vmsMovingTo(hostId)].flatMap(attachmentsOf)) {
     const plug = plugs.find(({ tap }) => tap === link);
     if (isNamed && bridge !== undefined && plug !== undefined && linkNamed(found, bridge) === undefined)
       names.set(bridge, plug.bridge);

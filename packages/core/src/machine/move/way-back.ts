@@ -24,14 +24,16 @@ export function followWayBack(tx: Transaction, name: string): void {
   if (vm?.wayBack === undefined || vm.assignment === null) return;
   const { wayBack, ...arrived } = vm;
   const { hostId } = vm.assignment;
-  const { phase, reason, message } = vm.status;
+  const { phase, reason, message, halt } = vm.status;
   const move = moveOf(vm);
   // A VM that is leaving reports nothing about its next host.
   if (move !== undefined && (move.step !== 'prepare' || hostId === wayBack.hostId)) return;
   const hasFailed = failedHostIds(vm).includes(hostId);
-  if (phase === 'running' && hasFailed && move?.targetId === wayBack.hostId) {
+  // A guest that has powered itself off has come up.
+  const isUp = phase === 'running' || (phase === 'stopped' && halt !== undefined);
+  if (isUp && hasFailed && move?.targetId === wayBack.hostId) {
     giveUp(tx, withoutFailure(arrived, hostId), 'it has come up after all');
-  } else if (phase === 'running' || hostId === wayBack.hostId || vm.generation !== wayBack.generation) {
+  } else if (isUp || hostId === wayBack.hostId || vm.generation !== wayBack.generation) {
     tx.put(withoutFailure(arrived, hostId));
   } else if (!hasFailed && (phase === 'failed' || phase === 'unhealthy')) {
     const hostIds = [...failedHostIds(vm), hostId].sort((a, b) => a - b);

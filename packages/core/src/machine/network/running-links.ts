@@ -52,11 +52,11 @@ function isSameGuest({ status }: Vm, after: Vm): boolean {
 }
 
 /** The links of the guest in `after`. Undefined if they are those of the VM. */
-function followGuest(links: RunningLinks, before: Vm, after: Vm): RunningLinks | undefined {
+function followGuest(links: RunningLinks, before: Vm, after: Vm, index: number): RunningLinks | undefined {
   const { replaced = [], ...rest } = links;
   if (buildGeneration(before) !== buildGeneration(after)) {
     if (!awaitsBuild(before)) return links;
-    const build = { generation: buildGeneration(before), ...linksOf(before) };
+    const build = { generation: buildGeneration(before), index, ...linksOf(before) };
     return { ...rest, replaced: [...replaced, build].slice(-REPLACED_MAX) };
   }
   const { pid, built, observedGeneration } = after.status;
@@ -84,7 +84,7 @@ export function withRunningLinks(tx: Transaction, before: Vm, after: Vm): Vm {
   const known = before.runningLinks?.epoch === assignment.epoch ? before.runningLinks : undefined;
   const { epoch } = assignment;
   const former = known ?? { ...linksOf(before), seenAddresses: before.seenAddresses ?? [], epoch, index: tx.index };
-  const runningLinks = followGuest(former, before, after);
+  const runningLinks = followGuest(former, before, after, tx.index);
   if (runningLinks === undefined) return plain;
   const differs = (links: Links) => !same(linksOf(withLinks(plain, { ...runningLinks, ...links })), linksOf(plain));
   return [runningLinks, ...(runningLinks.replaced ?? [])].some(differs) ? { ...plain, runningLinks } : plain;

@@ -325,7 +325,7 @@ export const runningLinksSchema = z.strictObject({
   ...linksFields,
   seenAddresses: z.array(seenAddressSchema),
   /** The links of the builds that updates have replaced meanwhile, oldest first. The host may have started one already. */
-  replaced: z.array(z.strictObject({ generation: z.int().min(1), ...linksFields })).optional(),
+  replaced: z.array(z.strictObject({ generation: z.int().min(1), index: z.int().min(1), ...linksFields })).optional(),
 });
 /** What a guest is connected with. */
 export type RunningLinks = z.infer<typeof runningLinksSchema>;
