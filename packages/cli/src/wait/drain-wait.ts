@@ -21,7 +21,8 @@ function failureOf(name: string, view: DrainView): CommandFailure {
   const stuckReason =
     failed === undefined ? 'the other VMs cannot move' : `VM ${failed.name} has left and does not start`;
   const goalWord = view.vms.some((vm) => vm.hasLeft === true) ? 'drained' : 'empty';
-  const nextStep = failed === undefined ? 'it continues when another host has capacity' : failedStartHint(failed);
+  const nextStep =
+    failed === undefined ? 'it continues when they can: n3xctl vm gaps says how' : failedStartHint(failed);
   const hint = isExpired
     ? `n3xctl host drain ${name} continues it, n3xctl host undrain ${name} ends it`
     : `${nextStep}; n3xctl host undrain ${name} ends it`;

@@ -64,13 +64,20 @@ function isUnderWay(state: ClusterState, last: Snapshot, wallMs: number): boolea
   });
 }
 
+/** Whether the VM's new host is still putting its volumes in place, and starting it. A round would fail there. */
+function isArriving(vm: Vm, last: Snapshot, wallMs: number): boolean {
+  const { phase, pid, sinceMs } = vm.status;
+  const isStarting = (phase === 'building' || phase === 'starting') && pid === undefined;
+  return isStarting && last.hostId !== dataHostId(vm) && Math.abs(wallMs - sinceMs) < RETRY_MS;
+}
+
 /**
  * Whether a VM needs a new round. A change of its volumes or of their host makes one due at once. Otherwise the
  * interval must have passed, and the data may have changed.
  */
 function isRoundDue(state: ClusterState, vm: Vm, last: Snapshot | undefined, everySeconds: number, wallMs: number) {
   if (last === undefined) return true;
-  if (isPending(last)) return false;
+  if (isPending(last) || isArriving(vm, last, wallMs)) return false;
   // Wait while the last round is being fetched, or its list of hosts must still be updated.
   if (isUnderWay(state, last, wallMs) || withWantedHosts(state, last, state.index) !== last) return false;
   const volumesKey = (volumes: readonly { uid: string; pool: string }[]): string =>

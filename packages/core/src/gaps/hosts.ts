@@ -39,9 +39,11 @@ export function placementGaps(state: ClusterState, vm: Vm): Gap[] {
   return gaps.map((one) => ({ ...one, lacks: ['moves', 'failover'] }));
 }
 
-/** What the other hosts lack for the VM, if each of them lacks something. */
+/** What the other hosts lack for the VM, if each that takes VMs lacks something. */
 export function needGaps(state: ClusterState, vm: Vm): Gap[] {
-  const others = [...state.hosts()].filter(({ id }) => id !== vm.assignment?.hostId);
+  const others = [...state.hosts()].filter(
+    ({ id, cordonedSinceMs }) => id !== vm.assignment?.hostId && cordonedSinceMs === undefined,
+  );
   if (!others.every((host) => lacksOn(host, vm) !== undefined)) return [];
   return others.slice(0, STANDBY_WANTED).flatMap((host) =>
     (lacksOn(host, vm) ?? []).map(({ why, wayOut, nix }) => ({

@@ -106,6 +106,21 @@ export class DataCluster extends JudgedCluster {
     this.must(this.apply({ type: 'vmFailover', name: 'db', uid: 'uid-db', hostId, epoch, term: 1 }));
   }
 
+  /** The host of `db` reports its process. */
+  boot(): void {
+    const { name, uid, assignment, generation, status: before } = this.db;
+    const status = {
+      ...before,
+      phase: 'starting',
+      reason: '',
+      message: '',
+      pid: 7,
+      observedGeneration: generation,
+    } as const;
+    const reports = [{ name, uid, epoch: assignment?.epoch ?? 0, status }];
+    this.run({ type: 'vmReport', hostId: assignment?.hostId ?? 0, reports });
+  }
+
   /** Stops `db`, and lets its host confirm that. */
   stop(): void {
     this.must(this.apply({ type: 'vmSetPower', name: this.db.name, power: 'stopped' }));
