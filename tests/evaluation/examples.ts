@@ -40,12 +40,17 @@ const GUEST = `microvm.nixosModules.microvm {
   system.stateVersion = lib.trivial.release;
 }`;
 
+/** What the reader of an example has that only sets an option for the guest `wiki`. */
+const WIKI =
+  '{ services.n3x.manageMicrovms = true; microvm.vms.wiki.config.system.stateVersion = lib.trivial.release; }';
+
 /** A module, or the lines within one. */
 async function evaluateModule(nix: Nix, text: string): Promise<void> {
   const module = /^\s*\{/.test(text) ? text : `{ config, lib, pkgs, ... }: {\n${text}}`;
   const base = GUEST_OPTIONS.test(text) ? GUEST : HOST;
   const web = text.includes('services.n3x.web') && !text.includes('guest-web') ? WEB_GUEST : '';
-  const system = `lib.nixosSystem { modules = [ ${base} ${web} (${withServicesOf(text)}) (import ./example.nix n3x) ]; }`;
+  const wiki = text.startsWith('services.n3x.collection.vms.wiki.') ? WIKI : '';
+  const system = `lib.nixosSystem { modules = [ ${base} ${web} ${wiki} (${withServicesOf(text)}) (import ./example.nix n3x) ]; }`;
   await evaluateSystem(nix, system, { 'example.nix': `n3x: ${module}` });
 }
 
