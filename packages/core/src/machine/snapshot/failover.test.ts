@@ -126,7 +126,7 @@ t.test('a VM fails over by itself, and what it wrote later stays on the old host
     replaced: { by: 'failover', snapshot: replica },
   });
   t.equal(newest(lab), replica, 'no round begins while its new host prepares the volumes');
-  lab.boot();
+  lab.reportProcess();
   t.match(newestReplica(lab.state, lab.db), { hosts: [{ name: 'n3' }] }, 'it is protected again at once');
   lab.reach(1, true);
   lab.settle(3600);
@@ -142,7 +142,7 @@ t.test('after a failover, the next host gets one full copy and then differences'
   lab.lose();
   lab.idle.add(3);
   lab.settle();
-  lab.boot();
+  lab.reportProcess();
   t.equal(lab.all('replica').length, 1, 'no new round interrupts the copy');
   lab.idle.delete(3);
   lab.settle();

@@ -107,7 +107,7 @@ export class DataCluster extends JudgedCluster {
   }
 
   /** The host of `db` reports its process. */
-  boot(): void {
+  reportProcess(): void {
     const { name, uid, assignment, generation, status: before } = this.db;
     const status = {
       ...before,
