@@ -44,8 +44,8 @@ export const UPKEEP_MUTATIONS: readonly Mutation[] = [
     replace: 'for (const vm of [...(isProven',
   }),
   bug('drained-before-start', 'a drain is done before its VMs have started elsewhere', COMMON, {
-    find: '({ stoppedOn }) => stoppedOn === hostId',
-    replace: '({ stoppedOn }) => stoppedOn === -hostId',
+    find: 'stoppedOn === hostId || (takesBack && wayBack?.hostId === hostId)',
+    replace: 'false',
   }),
   bug(
     'failing-host-gets-vms',
