@@ -139,7 +139,7 @@ function routedTable(wanted: Connections): string[] {
   ]);
   const hostOnly = quoted(standIns.filter(({ gateway }) => gateway?.outside === undefined).map(({ name }) => name));
   const confined = quoted(standIns.filter(({ gateway }) => gateway?.outside !== 'any').map(({ name }) => name));
-  const isService = 'meta l4proto != { icmp, ipv6-icmp } th dport != { 53, 67 }';
+  const isService = 'meta l4proto != { icmp, icmpv6 } th dport != { 53, 67 }';
   const established = 'ct state established,related accept';
   return [
     ...chain(
