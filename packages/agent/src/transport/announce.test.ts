@@ -41,6 +41,14 @@ t.test(
   },
 );
 
+t.test('the addresses of WireGuard and Tailscale follow the public one', async (t) => {
+  const interfaces = { tailscale0: ['100.64.0.7'], wg0: ['10.44.0.7'], eth0: ['203.0.113.7'] };
+  t.strictSame(
+    announcedAddresses(null, DEFAULT, machine(interfaces, 'eth0')),
+    ['203.0.113.7', '100.64.0.7', '10.44.0.7'].map((ip) => `/ip4/${ip}/tcp/7420`),
+  );
+});
+
 t.test('loopback and link-local addresses stand in only where there is nothing better', async (t) => {
   t.strictSame(announcedAddresses(null, DEFAULT, machine({})), ['/ip4/127.0.0.1/tcp/7420']);
   t.strictSame(announcedAddresses(null, ['/ip4/127.0.0.1/tcp/5'], machine({ eth0: ['192.0.2.7'] })), [
