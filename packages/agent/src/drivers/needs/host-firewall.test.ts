@@ -74,6 +74,7 @@ t.test('NAT into a VPN counts as none', async (t) => {
     natIn(table('ip nat', chain('pre', 'iifname "br1" meta mark set 0x1'), chain('post', rule)), ...links).nat;
   t.same(sources('iifname "br0" oifname "wg0" masquerade', vpn), []);
   t.same(sources('iifname "br0" oifname "wg0" masquerade'), [], 'also while it is down');
+  t.same(sources('iifname "br0" oifname "ppp0" masquerade'), ['br0'], 'a line that is down is no VPN');
   t.same(sources('oifname "wg0" meta mark 0x1 masquerade', vpn), []);
   const marking = chain('pre', 'iifname "br0" meta mark set 0x1');
   t.same(natIn(table('ip nat', marking, chain('ts-postrouting', 'meta mark 0x40000 masquerade'))).nat, []);

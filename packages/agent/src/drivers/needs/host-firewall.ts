@@ -35,6 +35,8 @@ function sourcesIn(rule: string, table: string): string[] {
 function isForTunnel(rule: string, links: readonly HostLink[]): boolean {
   const exits = /\boif(?:name)? (\{[^}]*\}|"\S+")/.exec(rule)?.[1]?.match(QUOTED_NAME);
   if (!exits) return links.some(({ isTunnel, isExit }) => isTunnel && isExit);
+  // The link of PPPoE is absent whenever the provider has hung up.
+  if (exits.some((one) => one.startsWith('ppp'))) return false;
   return !links.some(({ name, isTunnel }) => !isTunnel && exits.some((one) => covers(one, name)));
 }
 
