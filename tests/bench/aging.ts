@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { chmod, open, rm, truncate, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { DiskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
 import { EFI_VOLUME } from '@n3x/core/model/vm/boot-limits';
@@ -17,6 +17,8 @@ import { median, round } from './statistics.ts';
 
 const ROUNDS = 7;
 const BLOCK = 4_096;
+/** The index of that field in the `stat` of a block device. */
+const WRITTEN_SECTORS = 6;
 /** Scattered writes for each MiB of the disk. */
 const WRITES_PER_MIB = 40;
 const AGE = `open(F, "+<", $ARGV[0]); srand(1); $blocks = (-s F) / 4096;
@@ -31,28 +33,38 @@ interface Cost {
   readonly pauseMs: number;
 }
 
-/** Reads count also from the page cache. Writes count when they go to a disk. */
+/** Processor time in ms, and the KiB that were read, also from the page cache. */
 function countersOf(pids: readonly number[]): number[] {
   const sum = (of: (pid: number) => number) => pids.reduce((all, pid) => all + of(pid), 0);
-  const kib = (name: string) =>
-    sum((pid) => Number(new RegExp(`^${name}: (\\d+)`, 'm').exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]) / 1024);
-  return [sum(treeCpuMs), kib('rchar'), kib('write_bytes')];
+  const readKib = (pid: number) => Number(/^rchar: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]) / 1024;
+  return [sum(treeCpuMs), sum(readKib)];
+}
+
+/**
+ * What the block device under a file has got, with the journal of its file system. The counter of a process would charge a whole
+ * folio of the page cache, up to 2 MiB, for one dirty block.
+ */
+async function writtenKibOf(path: string): Promise<number> {
+  await tool('sync', '--file-system', path);
+  const device = basename((await tool('findmnt', '--noheadings', '--output', 'SOURCE', '--target', path)).trim());
+  return Number(readFileSync(`/sys/block/${device}/stat`, 'utf8').trim().split(/\s+/)[WRITTEN_SECTORS]) / 2;
 }
 
 /** The first round warms up. Each resolves to its pause and the bytes that it has sent. */
 async function costOf(
+  path: string,
   guest: DiskGuest | undefined,
   rounds: number,
   one: (at: number) => Promise<[number, number]>,
 ): Promise<Cost> {
   const pids = [process.pid, ...(guest ? [guest.pid] : [])];
   await one(0);
+  const writtenBefore = await writtenKibOf(path);
   const before = countersOf(pids);
   const results: [number, number][] = [];
   for (let at = 1; at <= rounds; at++) results.push(await one(at));
-  const [cpuMs = 0, readKib = 0, writtenKib = 0] = countersOf(pids).map(
-    (count, at) => (count - (before[at] ?? 0)) / rounds,
-  );
+  const [cpuMs = 0, readKib = 0] = countersOf(pids).map((count, at) => (count - (before[at] ?? 0)) / rounds);
+  const writtenKib = ((await writtenKibOf(path)) - writtenBefore) / rounds;
   const sentKib = median(results.map(([, bytes]) => bytes)) / 1024;
   return { cpuMs, readKib, writtenKib, sentKib, pauseMs: median(results.map(([ms]) => ms)) };
 }
@@ -84,14 +96,14 @@ class Replicated {
   async byN3x(): Promise<Cost> {
     const guest = await this.hosts.start();
     await this.round();
-    return await costOf(guest, ROUNDS, async (at) => {
+    return await costOf(this.hosts.image(0), guest, ROUNDS, async (at) => {
       await guest.write(0, (100 + at) * MIB, BLOCK, this.#last % 256);
       return await this.round();
     });
   }
 
   byReflinks(): Promise<Cost> {
-    return costOf(undefined, 2, async (at) => {
+    return costOf(this.hosts.image(0), undefined, 2, async (at) => {
       await using file = await open(this.hosts.image(0), 'r+');
       await file.write(Buffer.alloc(BLOCK, this.#last), 0, BLOCK, (120 + at) * MIB);
       return await this.round();
@@ -106,7 +118,7 @@ async function byQemu(guest: DiskGuest, filename: string, bytes: number): Promis
   await chmod(filename, 0o666);
   await guest.ask('blockdev-add', { driver: 'file', 'node-name': 'copy', filename });
   await guest.ask('block-dirty-bitmap-add', { node: 'vd0', name: 'changes' });
-  return await costOf(guest, 10 * ROUNDS, async (at) => {
+  return await costOf(filename, guest, 10 * ROUNDS, async (at) => {
     await guest.write(0, (140 + at) * MIB, BLOCK, 1);
     await guest.ask('blockdev-backup', { device: 'vd0', target: 'copy', sync: 'incremental', bitmap: 'changes' });
     while (JSON.stringify(await guest.ask('query-jobs')) !== '[]') await sleep(1);
@@ -142,13 +154,13 @@ async function measure(type: 'ext4' | 'xfs' | 'btrfs', mib: number): Promise<Rec
 }
 
 function figuresOf(what: string, { cpuMs, readKib, writtenKib, sentKib, pauseMs }: Cost): Figure[] {
-  const aim = what.endsWith('aged') || what.endsWith('fresh') ? { aim: 'under 100' } : {};
+  const aim = (text: string) => (what.endsWith('aged') || what.endsWith('fresh') ? { aim: text } : {});
   return [
     { name: `${what}: processor`, value: round(cpuMs), unit: 'ms' },
     { name: `${what}: read`, value: Math.round(readKib), unit: 'KiB' },
-    { name: `${what}: written`, value: Math.round(writtenKib), unit: 'KiB' },
+    { name: `${what}: written`, value: Math.round(writtenKib), unit: 'KiB', ...aim('under 1,024') },
     { name: `${what}: sent`, value: sentKib, unit: 'KiB' },
-    { name: `${what}: pause`, value: Math.round(pauseMs), unit: 'ms', ...aim },
+    { name: `${what}: pause`, value: Math.round(pauseMs), unit: 'ms', ...aim('under 100') },
   ];
 }
 
