@@ -1,4 +1,6 @@
 import t from 'tap';
+import { liveObstacle } from '../../machine/move/obstacles.ts';
+import { LARGE, LiveCluster } from '../../machine/move/test-live.ts';
 import { sampleFacts } from '../../machine/sample.ts';
 import { DataCluster } from '../../machine/snapshot/test-cluster.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -114,6 +116,20 @@ t.test('the origin tells the kinds of networks apart', async (t) => {
   t.same(seen(host(lan), known), [LAN]);
   const neighbours = ['10.1.0.1', '8.8.8.8', '10.1.0.77'].map((address) => ({ address, mac: MAC, link: 'br0' }));
   t.has(seen(host([tap, bridge], { neighbours }), running({ taps: TAP.taps })), [{ leased: '10.1.0.77' }]);
+});
+
+t.test('a guest migrates offline where its receiver could not make its tap', async (t) => {
+  const lab = new LiveCluster({ source: { kind: 'flake', ref: 'github:acme/vms', attribute: 'db' }, failover: 'off' });
+  lab.status({ evaluated: { vcpu: 1, memoryMib: 512, places: [], ...TAP }, bootState: { processor: LARGE.id } });
+  const obstacles = (attachment: Attachment, hostId: number) => {
+    const vm = { ...lab.db, setup: { hostId, attachments: [attachment], overrides: [] } };
+    return [2, 3].map((id) => liveObstacle(lab.state, vm, lab.state.host(id)));
+  };
+  t.same(obstacles(NAT, 1), [undefined, undefined]);
+  t.same(obstacles(NAT, 2), ['n2 uses the name of its tap vm-db to carry its network', undefined]);
+  const named = 'its tap-up needs the bridge br0, which follows only after the move';
+  t.same(obstacles({ ...NAT, isNamed: true }, 1), [named, named]);
+  t.same(obstacles({ ...LAN, isNamed: true }, 2), [undefined, undefined]);
 });
 
 t.test('a bridge to the same network counts under any name', async (t) => {

@@ -7,6 +7,7 @@ import { activeRunner } from '../../model/follow/switching.ts';
 import type { Host } from '../../model/host/host.ts';
 import { canTakeOver } from '../../model/mirror/mirror.ts';
 import { type BootState, EMULATED, type Processor } from '../../model/move/live.ts';
+import { attachmentsOf, isCarriedNetwork } from '../../model/needs/needs.ts';
 import { flagsText, offersFlag } from '../../model/placement/cpu-choice.ts';
 import { CPU_FEATURES, CPU_MODELS, ENLIGHTENMENTS, KERNEL_FLAGS } from '../../model/placement/cpu-names.ts';
 import { CDROM_FAILED, CHANGING_CDROM, EFI_VOLUME, TPM_VOLUME } from '../../model/vm/boot-limits.ts';
@@ -145,6 +146,15 @@ function targetObstacle({ spec }: Vm, booted: BootState, { name, facts }: Host):
   return undefined;
 }
 
+/** Why a receiver cannot make the guest's own taps while the guest still runs. A carried network follows the hand-over. */
+function tapObstacle(vm: Vm, { id, name }: Host): string | undefined {
+  const carried = attachmentsOf(vm).filter(isCarriedNetwork);
+  if (vm.setup?.hostId === id)
+    return carried[0] && `${name} uses the name of its tap ${carried[0].link} to carry its network`;
+  const named = carried.find(({ isNamed }) => isNamed);
+  return named && `its tap-up needs the bridge ${named.bridge}, which follows only after the move`;
+}
+
 /** Why a host cannot open all mirrors of a VM while the VM's own host has them open. */
 export function mirrorObstacle(vm: Vm, host: Host): string | undefined {
   const volume = vmVolumes(vm).find((one) => one.mirror !== undefined && !canTakeOver(one, host));
@@ -171,6 +181,8 @@ export function liveObstacle(state: ClusterState, vm: Vm, target?: Host): string
     diskObstacle(vm) ??
     transientObstacle(state, vm) ??
     processObstacle(vm) ??
-    (bootState && target && (mirrorObstacle(vm, target) ?? targetObstacle(vm, bootState, target)))
+    (bootState &&
+      target &&
+      (mirrorObstacle(vm, target) ?? tapObstacle(vm, target) ?? targetObstacle(vm, bootState, target)))
   );
 }
