@@ -218,7 +218,9 @@ export async function vpnTrial(t: Test): Promise<void> {
   await switched('link', 'set', 'observer', 'master', 'switch');
   await switched('link', 'set', 'switch', 'type', 'bridge', 'ageing_time', '0');
   await sites.start();
-  const filter = `ip and not igmp and not udp port ${WIREGUARD_PORT} and not tcp port 7420`;
+  // A host whose VPN is down refuses WireGuard's handshakes. Such an ICMP error quotes the handshake's headers.
+  const refusal = `icmp[icmptype] = icmp-unreach and icmp[17] = 17 and icmp[30:2] = ${WIREGUARD_PORT}`;
+  const filter = `ip and not igmp and not udp port ${WIREGUARD_PORT} and not tcp port 7420 and not (${refusal})`;
   const capture = observer.start(
     'tcpdump',
     '-Z',
