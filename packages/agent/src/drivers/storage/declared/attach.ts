@@ -27,14 +27,13 @@ import { runTool } from '../folders/tools.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { requireRoomIn } from '../pools/directory-room.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
+import { refuseFolder, whyFixed } from '../volumes/fixed-folders.ts';
 import { isBoundary, isPooled, newSite, readSite, resolveSite, writeSite } from '../volumes/site.ts';
 import {
   clearPooled,
-  findMountIn,
   isInside,
   park,
   place as placeAtSite,
-  refuseMountsIn,
   setForeignAside,
   stashData,
   toPool,
@@ -76,8 +75,7 @@ async function vacate({ store }: DeclaredHost, volume: FoundVolume): Promise<voi
   await store.change(volume, async (found) => {
     if (found.stamp.fsType === 'share') await unmountShare(found.image);
     // A move is refused for such a folder, and its VM then starts here again.
-    if (found.site?.isInVmDirectory !== true && found.site !== undefined && (await findMountIn(found.site.path)))
-      return;
+    if (found.site?.isInVmDirectory !== true && found.site !== undefined && (await whyFixed(found.site.path))) return;
     if (store.vacates(found) && !(await store.isUsedByOthers(found))) await park(found.sited);
   });
 }
@@ -141,7 +139,7 @@ export async function clearPlace(
   await mkdir(dirname(path), { recursive: true, mode: 0o755 });
   const found = await unlessMissing(lstat(path));
   if (found === undefined) return path;
-  if (found.isDirectory()) await refuseMountsIn(path);
+  if (found.isDirectory()) refuseFolder(await whyFixed(path));
   const isFixed = await isBoundary(path);
   if (isFixed && !volume.sited.isFolder)
     throw new DriverFailure(

@@ -72,6 +72,54 @@ await t.test('a folder with a mount point in it is neither taken over, copied no
   t.equal(host.data(host.outside), data);
 });
 
+const AS_SUBVOLUME = 'mv persist old; btrfs -q subvolume create persist; cp -aT old persist; rm -r old';
+
+for (const [what, makeFolder, fix, free, words] of [
+  [
+    'a subvolume in it',
+    AS_SUBVOLUME,
+    'btrfs -q subvolume create persist/.snapshots',
+    'mv persist/.snapshots .',
+    /snapshots is a subvolume.*: move it out of/,
+  ],
+  ['an immutable file', AS_SUBVOLUME, 'chattr +i persist/tool', 'chattr -i persist/tool', /immutable.*chattr/],
+  ['an immutable subvolume', AS_SUBVOLUME, 'chattr +i persist', 'chattr -i persist', /immutable.*chattr/],
+  ['an immutable directory', 'true', 'chattr +i persist', 'chattr -i persist', /immutable.*chattr/],
+] as const) {
+  await t.test(`with ${what}, a folder stays whole at its path, and its restore waits`, async (t) => {
+    const host = await DataHost.create(t, { vms: 'btrfs' });
+    const [, share] = host.moveOutside();
+    host.sh(makeFolder, host.outside);
+    await host.adopt(share, { isInPlace: true });
+    const before = host.data(host.outside);
+    await host.host.snapshot({ type: 'take', id: 's1', volumes: [share] });
+    host.sh(`echo newer >persist/file; ${fix}`, host.outside);
+    const newer = host.data(host.outside);
+    const restored = { ...share, uid: 'v9-0' };
+    await host.host.volume({ type: 'restore', volume: restored, from: { snapshot: 's1', uid: share.uid } });
+    await refuses(t, host.start([restored]), 'Unsupported', words);
+    await host.start([share]);
+    t.equal(host.data(host.outside), newer);
+    host.sh(free, host.outside);
+    await host.start([restored]);
+    t.equal(host.data(host.outside), before);
+  });
+}
+
+await t.test('a subvolume in a folder that n3x has made outlasts its volume', async (t) => {
+  const host = await DataHost.create(t, { vms: 'btrfs' });
+  const [, share] = host.moveOutside();
+  await host.adopt(share, { isInPlace: true });
+  await host.host.snapshot({ type: 'take', id: 's1', volumes: [share] });
+  const restored = { ...share, uid: 'v9-0' };
+  await host.host.volume({ type: 'restore', volume: restored, from: { snapshot: 's1', uid: share.uid } });
+  await host.start([restored]);
+  host.sh('btrfs -q subvolume create persist/own; echo theirs >persist/own/file', host.outside);
+  await host.leave();
+  await host.store.remove(restored);
+  t.equal(host.sh('cat .*.kept/persist/own/file', host.outside), 'theirs');
+});
+
 await t.test('an empty folder in place of a disk that is not mounted never counts as the data', async (t) => {
   const host = await DataHost.create(t, { vms: 'ext4' });
   const disk = join(host.root, 'persist.disk');

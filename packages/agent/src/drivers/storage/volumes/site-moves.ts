@@ -5,18 +5,18 @@
 
 import { basename, dirname, join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
-import { isBelow } from '@n3x/core/model/volume/data-place';
 import { syncDirectory } from '../../../base/atomic-file.ts';
 import { lstat, mkdir, openTree, rename, rmdir } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, unlessCode, unlessMissing } from '../../../base/files.ts';
 import { replaceLink } from '../../../base/guarded-files.ts';
-import { mountOf, mountPointsIn, throughWidestMount, ZFS_CONTROL } from '../../../base/mounts.ts';
+import { mountOf, throughWidestMount, ZFS_CONTROL } from '../../../base/mounts.ts';
 import { setAsideInPlace, unusedPath } from '../../../base/set-aside.ts';
 import { findMissingMount, isVacant } from '../../microvm/place-state.ts';
 import { contentBytes, copyAttributes, copyWhole, removeTree, runTool, syncFileSystem } from '../folders/tools.ts';
 import { requireRoomIn } from '../pools/directory-room.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
+import { refuseFolder, subvolumeProblem, whyFixed } from './fixed-folders.ts';
 import type { Site } from './site.ts';
 import { identityOf, isBoundary, isPooled, locate, newSite, pooledPath, readSite, STASHED, writeSite } from './site.ts';
 
@@ -112,7 +112,10 @@ export async function toPool(volume: Sited, site: Site): Promise<void> {
     if (!(await exists(stashedPath(site)))) return;
     await mkdir(dirname(to), { recursive: true, mode: 0o700 });
     await syncDirectory(volume.directory);
-    if (!(await tryRename(stashedPath(site), to))) await copyDurably(stashedPath(site), to);
+    if (!(await tryRename(stashedPath(site), to))) {
+      refuseFolder(await subvolumeProblem(stashedPath(site)));
+      await copyDurably(stashedPath(site), to);
+    }
   }
   await removeTree(site.stash);
 }
@@ -148,7 +151,7 @@ async function setModified(path: string, { mtimeNs }: Site): Promise<void> {
   await syncDirectory(path);
 }
 
-async function finishParking(volume: Sited, site: Site): Promise<Site> {
+async function moveToStash(site: Site): Promise<void> {
   const { path, stash } = site;
   const data = stashedPath(site);
   await unlessCode(mkdir(stash, 0o700), 'EEXIST');
@@ -158,6 +161,18 @@ async function finishParking(volume: Sited, site: Site): Promise<Site> {
     await moveEntries(path, data, stash);
     await setModified(data, site);
   } else if (!(await exists(data))) await rename(path, data);
+}
+
+/** If the host has made something immutable, the data returns to its path, and this rejects. */
+async function finishParking(volume: Sited, site: Site): Promise<Site> {
+  const { path, stash } = site;
+  const data = stashedPath(site);
+  const moving = moveToStash(site).then(() => true);
+  if ((await unlessCode(moving, 'EPERM')) === undefined) {
+    const mtimeNs = (await exists(data)) ? site.mtimeNs : undefined;
+    await finishPlacing(volume, await writeSite(volume.directory, { ...site, state: 'placing', mtimeNs }));
+    refuseFolder(`${path} or a file in it is immutable or append-only: clear that with \`chattr -R -i -a\``);
+  }
   for (const directory of [stash, dirname(stash)]) await syncDirectory(directory);
   await linkImage(volume, data);
   return await writeSite(volume.directory, { ...site, state: 'parked' });
@@ -182,19 +197,6 @@ export async function requireMounted(path: string): Promise<void> {
     throw new DriverFailure('VolumeMissing', `${path} is on ${missing}, which is not mounted: mount it`, true);
 }
 
-/** A mount point in a folder. */
-export async function findMountIn(path: string): Promise<string | undefined> {
-  return (await mountPointsIn(path)).find((point) => point !== path && !isBelow(point, join(path, ZFS_CONTROL)));
-}
-
-/** Rejects if a file system is mounted in a folder. No copy would have its files. */
-export async function refuseMountsIn(path: string): Promise<void> {
-  const inner = await findMountIn(path);
-  if (inner === undefined) return;
-  const message = `${inner} is a mount point in the folder ${path}, and no copy would have its files: unmount it, and give the guest a second share for it`;
-  throw new DriverFailure('Unsupported', message, true);
-}
-
 /** Clears the pool of files that are not those at the site of a folder. They would count as its data once it is parked. */
 export async function clearPooled({ directory, name, pool }: Sited, path: string): Promise<void> {
   const files = pooledPath(directory, true);
@@ -208,7 +210,7 @@ export async function stashData(volume: Sited): Promise<Site | undefined> {
   let site = await settleSite(volume);
   if (site?.state === 'placed' && (await locate(volume.directory, site, volume.isFolder)) !== undefined) {
     // The VM's directory is about to go, so there a mount point is renamed with its folder.
-    if (site.isInVmDirectory !== true || (await isBoundary(site.path))) await refuseMountsIn(site.path);
+    if (site.isInVmDirectory !== true || (await isBoundary(site.path))) refuseFolder(await whyFixed(site.path));
     if (volume.isFolder) await clearPooled(volume, site.path);
     // The path may have become a dataset or a subvolume since.
     const { stash } = await newSite(volume.uid, site.path, 'parking');
@@ -263,12 +265,13 @@ export async function place(volume: Sited, path: string, marks: Pick<Site, 'isIn
 
 /**
  * Gives up the site of a volume that is being removed. Placed data stays where it is. Parked data is set aside if n3x has
- * not made it.
+ * not made all of it.
  */
 export async function leaveSite(volume: Sited): Promise<void> {
   const site = await settleSite(volume);
   if (site?.state !== 'parked') return;
-  if (site.isOriginal === true) {
+  const parked = await locate(volume.directory, site, volume.isFolder);
+  if (site.isOriginal === true || (typeof parked === 'string' && (await subvolumeProblem(parked)) !== undefined)) {
     if (isInside(site)) await toPool(volume, site);
     const data = await locate(volume.directory, site, volume.isFolder);
     const beside = (await isPooled(volume.directory, volume.isFolder)) ? volume.pool : dirname(site.stash);

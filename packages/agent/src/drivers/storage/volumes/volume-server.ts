@@ -9,7 +9,6 @@ import type { ServedVolume, VolumeRequest } from '@n3x/core/host/volumes/serving
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { NodeId } from '@n3x/core/raft/types';
-import { DriverFailure } from '../../../base/failure.ts';
 import type { Pace } from '../../../base/pace.ts';
 import { CopyChannel, IDLE_TIMEOUT_MS } from '../copy/copy-channel.ts';
 import { decode, encode, KIND, type LiveLink, MAX_QUESTION_BYTES, type Opening } from '../copy/range-frames.ts';
@@ -20,8 +19,8 @@ import { INDEX } from '../folders/folder-tree.ts';
 import { syncFileSystem } from '../folders/tools.ts';
 import type { ReadableFolder } from '../pools/readable-folder.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
+import { whyFixed } from './fixed-folders.ts';
 import { siteFingerprint } from './site.ts';
-import { refuseMountsIn } from './site-moves.ts';
 import type { FoundVolume } from './volume-data.ts';
 import type { VolumeStore } from './volume-store.ts';
 
@@ -68,9 +67,8 @@ class Refusal extends Error {
 async function readable({ directory, driver, fsType, files: path }: FoundVolume): Promise<PooledImage> {
   if (fsType !== 'folder') return { directory, driver };
   if (path === undefined) throw new Refusal('its folder is being moved', true);
-  await refuseMountsIn(path).catch((error: unknown) => {
-    throw error instanceof DriverFailure ? new Refusal(error.message, false) : error;
-  });
+  const problem = await whyFixed(path);
+  if (problem !== undefined) throw new Refusal(problem, false);
   const fingerprint = await siteFingerprint(directory);
   const folder: ReadableFolder = {
     source: async () => ({ path }),
