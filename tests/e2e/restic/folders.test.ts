@@ -48,6 +48,18 @@ withEachRestic('a folder is restored as it was, and only its changes are read ag
   t.match(await readFile(log, 'utf8'), /"files_new":0,"files_changed":1,/, 'also with the same size and time');
 });
 
+withEachRestic('odd files neither spoil the check of a backup, nor blame the disk', async (t) => {
+  const { files, work, target, backUp } = await vmWithVault(t);
+  await shellIn(files, 'setfattr -n user.a=b -v 1 file');
+  await t.resolves(verify(work, { type: 'verify', job: 'j', target, backup: await backUp() }));
+  await shellIn(files, "mkdir -p deep/$(for n in $(seq 21); do printf '%0200d/' 0; done)");
+  await t.rejects(backUp(), {
+    code: 'N3X_DRIVER',
+    message: /^the path deep\/0+… in the folder state has over 4,000 bytes/,
+  });
+  await shellIn(files, 'rm -r deep');
+});
+
 withEachRestic('the part with a folder goes wherever its backup goes', async (t) => {
   const { work, restic, target, backUp } = await vmWithVault(t);
   const listed = async (one = restic) => (await listStored(one)).stored.map(({ id, isWhole }) => ({ id, isWhole }));

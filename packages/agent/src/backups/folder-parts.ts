@@ -24,6 +24,9 @@ import { hasProblem, ResticError } from './restic-error.ts';
 import type { Upload } from './upload.ts';
 import { backupArguments, runIn, summaryIn, variablesFor } from './upload.ts';
 
+/** Linux takes no path above 4,096 bytes, and n3x puts its own directories before it. */
+const PATH_BYTES_MAX = 4_000;
+
 const statusSchema = z.object({
   message_type: z.enum(['status', 'summary']),
   bytes_done: z.number().optional(),
@@ -38,15 +41,20 @@ export interface FolderUpload extends Pick<Upload, 'restic' | 'manifest' | 'fact
   readonly isFull: boolean;
 }
 
-/** Rejects unless all that restic could not read has been deleted meanwhile. */
-async function requireOnlyVanished(stderr: string, root: string, name: string): Promise<void> {
+/** Rejects with the first file that restic could not read. In a changing folder, one that has been deleted meanwhile does not count. */
+async function refuseUnread(stderr: string, root: string, name: string, isChanging: boolean): Promise<void> {
   for (const line of stderr.split('\n')) {
     const item = errorSchema.safeParse(parseJson(line)).data?.item.replace('/proc/self/cwd/', '');
-    if (item !== undefined && (await unlessMissing(lstat(join(root, item)))) !== undefined)
-      throw new N3xError(
-        'N3X_DRIVER',
-        `restic cannot read ${item.replace(/^\/?[^/]+\//, '')} in the folder ${name}: check its disk`,
-      );
+    if (item === undefined) continue;
+    const isTooLong = Buffer.byteLength(item) > PATH_BYTES_MAX;
+    if (isChanging && !isTooLong && (await unlessMissing(lstat(join(root, item)))) === undefined) continue;
+    const path = item.replace(/^\/?[^/]+\//, '');
+    throw new N3xError(
+      'N3X_DRIVER',
+      isTooLong
+        ? `the path ${path.slice(0, 200)}… in the folder ${name} has over 4,000 bytes: shorten it`
+        : `restic cannot read ${path} in the folder ${name}: check its disk`,
+    );
   }
 }
 
@@ -82,8 +90,9 @@ export async function uploadFolder(
     onLine,
     isPrivileged: true,
   });
-  if (code !== 0 && folder.isChanging === true) await requireOnlyVanished(stderr, confined.root, volume);
+  // A view that has ended explains all else.
   await folder.confirm();
+  if (code !== 0) await refuseUnread(stderr, confined.root, volume, folder.isChanging === true);
   if (code !== 0 && folder.isChanging !== true)
     throw new N3xError('N3X_DRIVER', `restic cannot read all files of the folder ${volume}: check its disk`);
   return summaryIn(stdout).data_added;
@@ -136,13 +145,21 @@ export async function readFolder(
   count: (bytes: number) => void,
 ): Promise<void> {
   const { id, path } = await findPart(restic, backup, position);
-  const output = new Writable({
-    write({ length }: Buffer, _encoding, done) {
-      if (!restic.isAborted) count(length);
-      done();
-    },
+  const dump = (archive: 'tar' | 'zip') => {
+    const output = new Writable({
+      write({ length }: Buffer, _encoding, done) {
+        if (!restic.isAborted && archive === 'tar') count(length);
+        done();
+      },
+    });
+    return restic.run(['dump', '--no-lock', '--archive', archive, id, path], { output });
+  };
+  // tar is faster, but cannot hold everything, such as an extended attribute with `=` in its name.
+  const reading = dump('tar').catch((error: unknown) => {
+    if (!hasProblem(error, 'other')) throw error;
+    return dump('zip');
   });
-  await restic.run(['dump', '--no-lock', '--archive', 'tar', id, path], { output }).catch(async (error: unknown) => {
+  await reading.catch(async (error: unknown) => {
     if (!hasProblem(error, 'other') || !(error instanceof ResticError)) throw error;
     await restic.open();
     throw new N3xError(
