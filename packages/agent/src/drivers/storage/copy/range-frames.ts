@@ -99,7 +99,7 @@ const SCHEMAS = {
     base: z.object({ bytes: bytesSchema, changedBytes: bytesSchema.optional() }).optional(),
   }),
   folder: z.object({ stamp: stampSchema }),
-  rsync: z.object({ what: z.enum(['index', 'files']) }),
+  rsync: z.object({ what: z.enum(['index', 'files', 'compressed']) }),
   map: z.object({ offset: bytesSchema }),
   ranges: z.object({ end: bytesSchema, data: rangesSchema, changes: rangesSchema }),
   close: z.object({}),

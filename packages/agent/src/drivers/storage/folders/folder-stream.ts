@@ -111,12 +111,13 @@ export async function sendFolder({ channel, folder, stamp, pace, check }: Folder
     if (question === undefined) throw new Error('the reader has disconnected');
     await check(question[0] === KIND.close);
     if (question[0] === KIND.close) break;
+    const { what } = decode('rsync', question);
     const argv =
-      decode('rsync', question).what === 'index'
+      what === 'index'
         ? ([...server, `-I${FEATURES}`, '.', index] as const)
         : ([
             ...server,
-            `${KEEP_ALL[0]}RI${FEATURES}`,
+            `${KEEP_ALL[0]}RI${what === 'compressed' ? 'z' : ''}${FEATURES}`,
             '--numeric-ids',
             '--from0',
             '--files-from=-',
@@ -172,7 +173,7 @@ export async function receiveFolder(receiving: FolderReceiving): Promise<Receive
     await checkRoom(0);
     await receiving.onProgress(sentBytes);
   };
-  const pull = async (what: 'index' | 'files', args: readonly string[]): Promise<void> => {
+  const pull = async (what: 'index' | 'files' | 'compressed', args: readonly string[]): Promise<void> => {
     await link.send(encode('rsync', { what }));
     const script = 'exec "$@" 3<&0 4>&1 >&2 </dev/null';
     const argv = [
@@ -182,6 +183,7 @@ export async function receiveFolder(receiving: FolderReceiving): Promise<Receive
       'sh',
       ...(await rsyncCommand()),
       '--ignore-times',
+      ...(what === 'compressed' ? ['--compress'] : []),
       '--blocking-io',
       '--no-inc-recursive',
       // Its check of the names that arrive takes `*`, `?` and `[` in the list for patterns. It still refuses `..`.
@@ -198,7 +200,10 @@ export async function receiveFolder(receiving: FolderReceiving): Promise<Receive
   await pull('index', ['source:index', tree.nextIndex]);
   const basis = base === undefined ? [] : [`--copy-dest=${join(base, FILES)}`];
   const changes = await link.during(
-    tree.update((flags, files) => pull('files', [...flags, ...basis, 'source:/', `${files}/`])),
+    // rsync sends holes as zeros.
+    tree.update((flags, files, { holeBytes, newBytes }) =>
+      pull(holeBytes > newBytes / 2 ? 'compressed' : 'files', [...flags, ...basis, 'source:/', `${files}/`]),
+    ),
   );
   await link.send(encode('close', {}));
   decode('closed', await link.next());

@@ -29,6 +29,8 @@ export const FILES = 'files';
 export const INDEX = 'index';
 const UNSETTLED = 'unsettled';
 const STALL_SECONDS = 300;
+/** Matches the line of a file with 100 names or more. ext4 allows 65,000, which those of all trees together could exceed. */
+const MANY_NAMES = '^.[0-9]+ [^d] [0-9]+ [0-9]{3}';
 
 /** What all work on a tree needs. */
 export interface TreeWork {
@@ -38,7 +40,7 @@ export interface TreeWork {
 }
 
 /** Runs rsync into the directory `files`. The flags say what it copies. */
-export type Transfer = (flags: readonly string[], files: string) => Promise<void>;
+export type Transfer = (flags: readonly string[], files: string, changes: Changes) => Promise<void>;
 
 /** A folder on this host, to bring a tree up to date with. */
 export interface LocalFolder {
@@ -143,26 +145,32 @@ export class FolderTree {
     for await (const path of linesOf(this.#lists.large)) await unlessMissing(lutimes(below(this.files, path), 0, 0));
     await rename(this.nextIndex, this.index);
     // With each path, rsync also copies the attributes of the directories above it.
-    if (changes.changed > 0) await transfer(listedIn(this.#lists.changed), this.files);
+    if (changes.changed > 0) await transfer(listedIn(this.#lists.changed), this.files, changes);
     else if (changes.isRootChanged) {
       await writeFile(this.#lists.changed, '.\0');
-      await transfer([...listedIn(this.#lists.changed), '--exclude=*'], this.files);
+      await transfer([...listedIn(this.#lists.changed), '--exclude=*'], this.files, changes);
     }
     return changes;
   }
 
-  /** Makes the files those of another tree, by hard links. */
+  /** Makes the files those of another tree, by hard links. A file with many names is copied. */
   async linkTo(other: string): Promise<void> {
     const { signal } = this.#work;
-    await rm(this.nextIndex, { force: true });
-    await link(join(other, INDEX), this.nextIndex);
     const files = join(other, FILES);
+    const index = join(other, INDEX);
+    const copyWith =
+      (...more: string[]): Transfer =>
+      async (flags) =>
+        void (await runCopy([...(await rsyncCommand()), ...flags, ...more, `${files}/`, `${this.files}/`], { signal }));
     const linking = new FolderTree(this.#directory, { signal, checkRoom: async () => undefined });
-    await linking.update(async (flags) => {
-      await runCopy([...(await rsyncCommand()), ...flags, `--link-dest=${files}`, `${files}/`, `${this.files}/`], {
-        signal,
-      });
-    });
+    const byLinks = copyWith(`--link-dest=${files}`);
+    await rm(this.nextIndex, { force: true });
+    const script = 'if grep -zqE "$0" "$1"; then grep -zvE "$0" "$1" >"$2"; fi';
+    await runTool(['/bin/sh', '-c', script, MANY_NAMES, index, this.nextIndex], { signal });
+    const hasManyNames = await exists(this.nextIndex);
+    if (hasManyNames) await linking.update(byLinks);
+    await link(index, this.nextIndex);
+    await (hasManyNames ? this.update(copyWith()) : linking.update(byLinks));
     // A rename between two names of one file leaves both.
     await rm(this.nextIndex, { force: true });
   }

@@ -18,14 +18,25 @@ const GONE =
  * The flags with which rsync keeps everything of a file, and looks into no directory that it was not given. With a filter for
  * extended attributes, it also copies ACLs as such. It needs both ways: `-A` alone can lose the rights of a directory's group,
  * and the other leaves a new directory the ACL that it has inherited. The filter leaves out what only one type of file system has.
+ * The second `X` keeps the attributes in which a guest's own `rsync --fake-super` stores owners.
  */
 export const KEEP_ALL = [
-  '-dlptgoDHAXS',
+  '-dlptgoDHAXXS',
   '--numeric-ids',
   '--modify-window=-1',
   '--filter=-x btrfs.*',
   '--filter=-x system.nfs4*',
   '--filter=-x trusted.SGI_*',
+] as const;
+
+/** What a program says about a file that is past a limit, and what the user can do. The first is no full disk. */
+const LIMITS = [
+  [
+    /lsetxattr.*(?:No space left|Argument list too long|out of range)/,
+    'an extended attribute does not fit on the disk of the copy: remove it, or use a pool on XFS, btrfs or ZFS with free space',
+  ],
+  [/File name too long/, 'a path in a folder has over 4,000 bytes: shorten it'],
+  [/^rm: .*Operation not permitted/, 'a file is immutable or append-only: clear that with `chattr -i -a`'],
 ] as const;
 
 let hasLinkChecks: Promise<boolean> | undefined;
@@ -79,18 +90,17 @@ async function runWith(run: Exec, argv: readonly [string, ...string[]], options:
   if (problems.length === 0 && (code === 0 || (code !== null && lines.length > 0))) return stdout;
   if (code === 127) throw new DriverFailure('HostError', `${argv[0]} is not in the PATH of n3xd: install it`, true);
   // The paths of confine.ts mean nothing to users.
-  const said = (spawnError ?? problems[0] ?? `${argv[0]} was ended`).replace(/\/proc\/\d+\/cwd\/\w+\/(?:\.\/)?/g, '');
+  const whole = (spawnError ?? problems[0] ?? `${argv[0]} was ended`).replace(/\/proc\/\d+\/cwd\/\w+\/(?:\.\/)?/g, '');
+  const said = whole.length > 400 ? `${whole.slice(0, 200)}…${whole.slice(-200)}` : whole;
+  const [, limit] = LIMITS.find(([words]) => words.test(whole)) ?? [];
+  if (limit !== undefined) throw new DriverFailure('Unsupported', `${limit} (${said})`, true);
   if (/No space left|quota exceeded/.test(stderr))
     throw new DriverFailure(
       'DiskFull',
       `the disk became full during the copy of a folder: free some space (${said})`,
       true,
     );
-  throw new DriverFailure(
-    'HostError',
-    `cannot copy a folder: ${said.length > 400 ? `${said.slice(0, 200)}…${said.slice(-200)}` : said}`,
-    true,
-  );
+  throw new DriverFailure('HostError', `cannot copy a folder: ${said}`, true);
 }
 
 /** Deletes a tree that n3x has made, or has a whole copy of. Node would need a turn of its event loop for each file. */

@@ -28,6 +28,8 @@ export interface Changes {
   readonly isRootChanged: boolean;
   /** The space that the changed files take, without what the large ones have already. */
   readonly newBytes: number;
+  /** The size of the holes in the changed files. */
+  readonly holeBytes: number;
 }
 
 /** Tells whether the copy's file at a path may be changed in place. `exists` says that the copy has a file there. */
@@ -43,6 +45,7 @@ class Planner {
   /** The deleted directories that may still have entries to come. Each is a prefix of the next. */
   readonly #removedAbove: string[] = [];
   newBytes = 0;
+  holeBytes = 0;
   isRootChanged = false;
 
   constructor(
@@ -68,6 +71,7 @@ class Planner {
     }
     this.#lists.changed.add(next.path);
     this.#lists.expected.add(after);
+    if (next.bytes >= LARGE_BYTES) this.holeBytes += Math.max(0, next.bytes - next.usedBytes) / next.links;
     if (next.type !== 'd' && next.links > 1 && this.linked.size < LINKED_MAX) this.linked.add(next.inode);
     const isLarge = next.type === 'f' && next.links === 1 && next.bytes >= LARGE_BYTES && (old?.type ?? 'f') === 'f';
     if (isLarge && this.#mayPatch !== undefined) return this.#patchOrReplace(this.#mayPatch, old, next);
@@ -133,5 +137,6 @@ export async function planChanges(
     large: lists.large.count,
     isRootChanged: planner.isRootChanged,
     newBytes: planner.newBytes,
+    holeBytes: planner.holeBytes,
   };
 }
