@@ -231,7 +231,10 @@ export function routedRules(networks: readonly HostNetwork[], lastRules: readonl
       `iifname "${bridge}" ${to}oifname != "${bridge}" drop`,
     ];
   });
+  const sameBridge = networks.map((network) => `"${namesOf(network).bridge}"`).map((name) => `${name} . ${name}`);
   const rules = [
+    // Fast path: with br_netfilter, all that only crosses a bridge comes here too.
+    ...anyOf('ct state untracked tcp flags & syn == 0 iifname . oifname', sameBridge, 'accept'),
     // NAT would give a guest's packet the address of its host, and other hosts would accept it as VXLAN traffic.
     `udp dport ${VXLAN_PORT} iifname "n3-br*" oifname != "n3-br*" drop`,
     // Windows ignores the MTU from DHCP, and many servers ignore the ICMP that would correct it.
