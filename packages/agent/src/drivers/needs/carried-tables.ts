@@ -141,11 +141,15 @@ function routedTable(wanted: Connections): string[] {
   const confined = quoted(standIns.filter(({ gateway }) => gateway?.outside !== 'any').map(({ name }) => name));
   const isService = 'meta l4proto != { icmp, icmpv6 } th dport != { 53, 67 }';
   const established = 'ct state established,related accept';
+  // `nix/module.nix` exempts these bridges from NixOS's reverse path filter. A forged packet may match a connection, so this
+  // comes first. `fib` passes DHCP requests and IPv6's probes, which have no source yet.
+  const checkSource = anyOf('iifname', quoted(bridges.map(({ name }) => name)), 'fib saddr . iif oif missing drop');
   return [
     ...chain(
       'from',
       [
-        // Nothing checks the IPv6 sources of these guests, so one could pose as another host.
+        ...checkSource,
+        // Only hosts send into a VXLAN, even if a guest's subnet has the address of one.
         `iifname "n3-br*" udp dport ${VXLAN_PORT} drop`,
         ...cables.flatMap((cable) => cableRules(wanted, cable)),
         established,
@@ -175,6 +179,7 @@ function routedTable(wanted: Connections): string[] {
         ),
         // NAT would give a guest's packet the address of its host, and other hosts would take it for one of a cable.
         ...byAddress('daddr', peers, `udp dport ${VXLAN_PORT} ${VNI} > ${VXLAN_MAX >> 1} drop`),
+        ...checkSource,
         established,
         ...anyOf('iifname', quiet, 'drop'),
         ...standIns.flatMap(standInRules),
