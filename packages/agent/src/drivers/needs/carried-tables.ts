@@ -21,7 +21,8 @@ const PORTS = { first: 61_000, count: 4_536 };
 /** In a packet of a VXLAN: its number, and the first bytes of the source MAC of its frame. */
 const VNI = '@th,96,24';
 const INNER_SOURCE = '@th,176,24';
-const FROM_REACHING_HOST = `ether saddr & ff:ff:ff:00:00:00 == ${REACHING_PREFIX}:00:00:00`;
+const IS_REACHING = `& ff:ff:ff:00:00:00 == ${REACHING_PREFIX}:00:00:00`;
+const FROM_REACHING_HOST = `ether saddr ${IS_REACHING}`;
 /** The headers of IP and TCP, in bytes. */
 const HEADERS = { ip: 40, ip6: 60 };
 
@@ -35,6 +36,9 @@ function portsOf({ hostIds }: Connections, hostId: number): string {
 function bridgeTable(wanted: Connections, pathMtu: number): string[] {
   const here = wanted.cables.filter(({ hasGuest }) => hasGuest);
   const reached = here.filter(({ gateway }) => gateway !== undefined);
+  // Other hosts connect from the gateway's address. In a stand-in's own bridge, its reverse path filter would drop that with
+  // br_netfilter. So their packets cross that bridge with the guest's address as their source.
+  const inOwnBridge = reached.filter(({ bridge }) => !wanted.bridges.some(({ name }) => name === bridge));
   const turn = (field: string) =>
     wanted.hostIds.map(
       (id) => `${field} ${portsOf(wanted, id)} meta pkttype set host ether daddr set ${macOf(REACHING_PREFIX, id)}`,
@@ -71,11 +75,17 @@ function bridgeTable(wanted: Connections, pathMtu: number): string[] {
     // With br_netfilter, the host would take the gateway's packets for its own if it has that address too, and translate them.
     ...chain(
       'passing',
-      anyOf(
-        `ether daddr != ${macOf(REACHING_PREFIX, wanted.hostId)} iifname`,
-        quoted(here.flatMap(({ name, tap, hasGateway }) => (hasGateway ? [] : [name, tap]))),
-        'notrack',
-      ),
+      [
+        ...anyOf(
+          `ether daddr != ${macOf(REACHING_PREFIX, wanted.hostId)} iifname`,
+          quoted(here.flatMap(({ name, tap, hasGateway }) => (hasGateway ? [] : [name, tap]))),
+          'notrack',
+        ),
+        ...inOwnBridge.flatMap(({ name, tap, gateway }) => [
+          `iifname "${name}" ${FROM_REACHING_HOST} ip saddr ${gateway} ip saddr set ip daddr notrack`,
+          `iifname "${tap}" ether daddr ${IS_REACHING} notrack`,
+        ]),
+      ],
       'filter hook prerouting priority -180',
     ),
     ...chain('questions', [
@@ -86,6 +96,7 @@ function bridgeTable(wanted: Connections, pathMtu: number): string[] {
     ...chain(
       'to',
       [
+        ...inOwnBridge.map(({ tap, gateway }) => `oifname "${tap}" ${FROM_REACHING_HOST} ip saddr set ${gateway}`),
         ...anyOf(`${FROM_REACHING_HOST} oifname`, quoted(reached.map(({ tap }) => tap)), 'goto questions'),
         ...reached.map(
           ({ tap, gateway }) =>
