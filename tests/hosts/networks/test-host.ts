@@ -33,8 +33,8 @@ export class Place {
     return String(this.process.pid);
   }
 
-  /** A machine without n3x, whose `eth0` is the other end of the link `port` in the network of this process. */
-  static async behind(port: string): Promise<Place> {
+  /** A machine without n3x, and without links. */
+  static async alone(): Promise<Place> {
     const place = new Place(spawn('unshare', ['--net', 'sleep', 'infinity'], { stdio: 'ignore' }));
     const own = await readlink('/proc/self/ns/net');
     await until(
@@ -42,6 +42,12 @@ export class Place {
       PATIENCE_MS,
       async () => (await readlink(`/proc/${place.pid}/ns/net`)) !== own,
     );
+    return place;
+  }
+
+  /** A machine without n3x, whose `eth0` is the other end of the link `port` in the network of this process. */
+  static async behind(port: string): Promise<Place> {
+    const place = await Place.alone();
     await switched('link', 'add', port, 'up', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', place.pid);
     await place.ip('link set lo up', 'link set eth0 up');
     return place;
