@@ -27,7 +27,7 @@ t.test('a new key is reported although the folders of values cannot be read', as
   await done.promise;
   await driver.stop();
   t.match(inputs.at(-1), { found: { keys: [/^age1/] } });
-  t.same(logged, ['secrets.delayed']);
+  t.same(logged, ['secrets.delayed', 'secrets.delayed'], 'once for the values, and once for the copies of guests');
 });
 
 secretCompliance(async (t) => {
