@@ -6,7 +6,7 @@
 import { backoffDelay } from '../../base/backoff.ts';
 import { restartOf } from '../../model/vm/care.ts';
 import type { Restart } from '../../model/vm/health.ts';
-import { POWERED_OFF, standstillOf } from '../../model/vm/run-state.ts';
+import { POWERED_OFF, REBOOTING, standstillOf } from '../../model/vm/run-state.ts';
 import { requestedGeneration, type Vm } from '../../model/vm/vm.ts';
 import type { LastExit, ObservedVm } from '../../ports/driver.ts';
 import { BACKOFF_RESET_MS } from './backoff.ts';
@@ -59,7 +59,9 @@ function durationText(seconds: number): string {
  */
 export function afterEnd(vm: Vm, observed: ObservedVm, exit: LastExit): AfterEnd {
   const restart = restartOf(vm.spec);
-  const { policy, maxRestarts, windowSeconds } = restart;
+  const { maxRestarts, windowSeconds } = restart;
+  // No policy has a say when such a guest reboots within its process either.
+  const policy = exit.crashed === REBOOTING ? 'always' : restart.policy;
   const clean = exit.code === 0 || exit.crashed === POWERED_OFF;
   if (policy === 'never' || (policy === 'on-failure' && clean)) {
     const message = `the process ${exitText(exit)}, and its restart policy is ${policy}: start it again with \`n3xctl vm start ${vm.name}\``;

@@ -50,6 +50,17 @@ for (const state of ['internal-error', 'guest-panicked', 'watchdog', 'shutdown',
   });
 }
 
+t.test('a reboot that needs a new process is no failure, under any policy', async (t) => {
+  for (const policy of ['never', 'on-failure', 'always'] as const) {
+    const host = standing(running({ policy }), 'rebooting');
+    t.same(host.settle(), ['stop web', 'start web'], policy);
+    t.same(
+      [...host.cluster.state.events()].filter(({ severity }) => severity !== 'info'),
+      [],
+    );
+  }
+});
+
 t.test('a crash needs no quorum', async (t) => {
   const host = standing(running(), 'watchdog');
   const { actions } = host.look(true);

@@ -9,7 +9,7 @@ import type { LeaseState } from '../../lease/host-lease.ts';
 import { awaitsImages } from '../../model/image/image-uses.ts';
 import { restartOf } from '../../model/vm/care.ts';
 import type { Halt } from '../../model/vm/health.ts';
-import { CRASHED, EMERGENCY_MODE, IO_ERROR, isCrash, POWERED_OFF, standstillOf } from '../../model/vm/run-state.ts';
+import { CRASHED, EMERGENCY_MODE, IO_ERROR, isCrash, isOrderly, standstillOf } from '../../model/vm/run-state.ts';
 import { buildGeneration, isHalted, isWatched, type Vm, type VmStatus, vmVolumes } from '../../model/vm/vm.ts';
 import { awaitsLookup, pinsToKeep } from '../../model/vm/vm-pins.ts';
 import { restoresOutdated, wantedBuild } from '../../model/vm/wanted-build.ts';
@@ -222,7 +222,7 @@ function seenHalted(halt: Halt): Seen {
  */
 function mustReportCrash({ status }: Vm, pid: number | undefined, crashed: string, { isAlone }: Clocks): boolean {
   const isReported = status.pid === pid && (status.reason === CRASHED || status.phase === 'stopping');
-  return !isReported && isAlone !== true && crashed !== POWERED_OFF;
+  return !isReported && isAlone !== true && !isOrderly(crashed);
 }
 
 /** Restarts a VM whose process has exited, or halts it. */

@@ -15,6 +15,11 @@ export const EMERGENCY_MODE = 'EmergencyMode';
  * clean exit.
  */
 export const POWERED_OFF = 'powered-off';
+/**
+ * n3x's own state for a guest that has shut down to reboot, and whose hypervisor does not boot it again. cloud-hypervisor then waits
+ * for a virtiofsd that has ended.
+ */
+export const REBOOTING = 'rebooting';
 
 /** States that only a command on the monitor, or an argument of QEMU, brings about. */
 const ORDERED: ReadonlySet<string> = new Set([
@@ -46,32 +51,39 @@ const RESETS: ReadonlyMap<string, string> = new Map([
 
 /** Why a guest is not executing, in the form of a VM's status. */
 export interface Standstill {
-  readonly reason: typeof CRASHED | typeof IO_ERROR | typeof PAUSED | 'PoweredOff';
+  readonly reason: typeof CRASHED | typeof IO_ERROR | typeof PAUSED | 'PoweredOff' | 'Rebooting';
   readonly message: string;
 }
 
 /** Explains any state but `running`. An unknown state is a crash. */
 export function standstillOf(runState: string): Standstill {
   if (runState === POWERED_OFF) return { reason: 'PoweredOff', message: 'the guest has powered off' };
+  if (runState === REBOOTING)
+    return { reason: 'Rebooting', message: 'the guest reboots, and needs a new process for that' };
   if (runState === 'io-error') {
     const message =
       'the guest is paused, because the disk with its volumes is full: free some space on this host, and the guest continues. On LVM or ZFS, a failing disk pauses it too';
     return { reason: IO_ERROR, message };
   }
   if (ORDERED.has(runState)) {
-    const message = `somebody has paused the guest (QEMU's state: ${runState}): send \`cont\` to its monitor, or reset the VM`;
+    const message = `somebody has paused the guest (its state: ${runState}): resume it through its hypervisor, or reset the VM`;
     return { reason: PAUSED, message };
   }
   const cause = CRASHES.get(runState) ?? 'QEMU has stopped the guest';
   return { reason: CRASHED, message: RESETS.get(runState) ?? `${cause} (QEMU's state: ${runState})` };
 }
 
+/** Whether the guest has shut down by itself, while its process keeps running. */
+export function isOrderly(runState: string | undefined): boolean {
+  return runState === POWERED_OFF || runState === REBOOTING;
+}
+
 /**
- * Whether the guest has stopped for good while its process keeps running: it has crashed or powered off. n3x never
+ * Whether the guest has stopped for good while its process keeps running: it has crashed or shut down. n3x never
  * resumes such a guest.
  */
 export function isCrash(runState: string | undefined): boolean {
-  if (runState === POWERED_OFF) return true;
+  if (isOrderly(runState)) return true;
   return runState !== undefined && runState !== 'running' && standstillOf(runState).reason === CRASHED;
 }
 
