@@ -1,9 +1,10 @@
-/** Guests that panic, halt, reboot, or have failed units. All but the last have a real kernel. Needs root. */
-import { appendFile, writeFile } from 'node:fs/promises';
+/** Guests that panic, halt, reboot, or have failed units. Those of cloud-hypervisor are mocks. Needs root. */
+import { appendFile, mkdir, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VmView } from '@n3x/core/api/schemas';
 import { UNITS_MARK } from '@n3x/core/model/vm/console-signs';
 import t from 'tap';
+import { tool } from '../compliance/pools/loop-disk.ts';
 import { Cluster, until } from './cluster.ts';
 import { tinyImage } from './tiny-image.ts';
 
@@ -11,10 +12,13 @@ const WAIT_MS = 240_000;
 const PANIC = 'echo c >/proc/sysrq-trigger';
 
 const cluster = await Cluster.formed(1, 'linux');
-t.teardown(() => cluster.destroy());
+const disk = join(cluster.directory, 'small');
+await mkdir(disk);
+await tool('mount', '-t', 'tmpfs', '-o', 'size=200M,mode=777', 'none', disk);
+t.teardown(() => tool('umount', '--lazy', disk).finally(() => cluster.destroy()));
 const n1 = cluster.host(0);
 // n3xd starts other hypervisors only on a host with KVM. Their mocks do not open it.
-const WITH_KVM = `mkdir "$0"; mount -t tmpfs none "$0"; cp -ax /dev/. "$0"; [ -e "$0/kvm" ] || touch "$0/kvm"
+const WITH_KVM = `mkdir -p "$0"; mount -t tmpfs none "$0"; cp -ax /dev/. "$0"; [ -e "$0/kvm" ] || touch "$0/kvm"
   for folder in pts shm; do mount --rbind /dev/$folder "$0/$folder"; done; mount --move "$0" /dev; exec "$@"`;
 await n1.kill('SIGTERM');
 n1.prefix = ['unshare', '--mount', 'sh', '-ec', WITH_KVM, join(cluster.directory, 'dev')];
@@ -45,12 +49,28 @@ function claims(hypervisor: string): string {
   });`;
 }
 
+function createOnMock(name: string, flags = ''): Promise<void> {
+  const mock = `exec ${process.execPath} ${join(import.meta.dirname, 'cloud-hypervisor-mock.ts')} --api-socket api.sock ${flags}`;
+  return create(name, `${claims('cloud-hypervisor')} microvm.preStart = "${mock}";`);
+}
+
+const api = (name: string, method: string, verb: string) =>
+  tool(
+    'curl',
+    '-sf',
+    '--unix-socket',
+    join(n1.stateDirectory, name, 'api.sock'),
+    '-X',
+    method,
+    `http://localhost/api/v1/${verb}`,
+  );
+
 await t.test('a panic is a crash, with the device and without it', async (t) => {
   await create('device', 'microvm.kernelParams = [ "tiny.pci" ];');
   await create('older', '', '--hardware 2 --wait');
-  const { disk } = await tinyImage(join(cluster.directory, 'image'));
+  const image = await tinyImage(join(cluster.directory, 'image'));
   await ctl(
-    `vm create image --image ${disk} --disk 256M --memory 256M --no-ssh --net none --restart on-failure --wait`,
+    `vm create image --image ${image.disk} --disk 256M --memory 256M --no-ssh --net none --restart on-failure --wait`,
   );
   for (const name of ['device', 'older', 'image']) {
     await until(`${name} has a shell`, WAIT_MS, async () => (await ctl(`vm logs ${name}`)).includes('built-in shell'));
@@ -84,8 +104,7 @@ await t.test('a guest that halts on firecracker has stopped cleanly', async (t) 
 });
 
 await t.test('on cloud-hypervisor, a reboot asks for readiness again, and a panic is a crash', async (t) => {
-  const mock = `exec ${process.execPath} ${join(import.meta.dirname, 'rebooting-hypervisor.ts')}`;
-  await create('cloud', `${claims('cloud-hypervisor')} microvm.preStart = "${mock}";`);
+  await createOnMock('cloud');
   const { pid } = (await n1.vm('cloud')).status;
   await type('cloud', '[ 9.1] reboot: Restarting system');
   await when('cloud', 'waits for a new prompt', ({ status }) => status.reason === 'NotReadyYet');
@@ -96,4 +115,51 @@ await t.test('on cloud-hypervisor, a reboot asks for readiness again, and a pani
   await when('cloud', 'is restarted', isRestarted);
   t.match(await events('cloud'), /Crashed: .*kernel has panicked/);
   await ctl('vm stop cloud --force --wait');
+});
+
+await t.test('on cloud-hypervisor, a reboot that hangs for a share gets a new process', async (t) => {
+  await createOnMock('shares', '--fs');
+  await type('shares', '[ 9.1] reboot: Restarting system');
+  await when('shares', 'runs again', (vm) => isRestarted(vm) && vm.phase === 'running');
+  t.notMatch(await events('shares'), /warning|error/);
+  await type('shares', '[ 3.5] Kernel panic - not syncing: test');
+  await when('shares', 'is restarted', ({ status }) => status.startedAgain === 2);
+  t.match(await events('shares'), /Crashed: .*kernel has panicked/);
+  await ctl('vm stop shares --force --wait');
+});
+
+await t.test('on cloud-hypervisor, a guest is paused before its disk is full', async (t) => {
+  const image = join(disk, 'data.img');
+  const filler = join(disk, 'filler');
+  const leaveFree = async (mib: number) => {
+    const { bavail, bsize } = await statfs(disk);
+    await tool('fallocate', '-l', String(Math.round(bavail * bsize - mib * 2 ** 20)), filler);
+  };
+  const writesAgain = async () => {
+    const { size } = await stat(image);
+    await when('writer', 'runs', ({ phase }) => phase === 'running');
+    await until('it writes', WAIT_MS, async () => (await stat(image)).size > size);
+  };
+  await createOnMock('writer', `--disk ${image}`);
+  await leaveFree(11);
+  await when('writer', 'is paused', ({ status }) => status.reason === 'IoError');
+  t.match(await api('writer', 'GET', 'vm.info'), /"Paused"/);
+  t.match(await events('writer'), /IoError: .*nearly full/);
+  await n1.kill('SIGKILL');
+  await rm(filler);
+  await n1.start();
+  await writesAgain();
+  t.notMatch(await ctl('vm logs writer'), /lost a write/);
+
+  await api('writer', 'PUT', 'vm.pause');
+  await when('writer', 'shows a pause by hand', ({ status }) => status.reason === 'Paused');
+  await api('writer', 'PUT', 'vm.resume');
+  await writesAgain();
+
+  await n1.kill('SIGKILL');
+  await leaveFree(0.1);
+  await n1.start();
+  await when('writer', 'is paused', ({ status }) => status.reason === 'IoError');
+  t.match(await events('writer'), /IoError: .*may have lost writes/);
+  await ctl('vm stop writer --force --wait');
 });

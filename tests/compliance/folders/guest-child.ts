@@ -23,6 +23,10 @@ let isPaused = false;
 createServer((client) => {
   client.on('error', () => client.destroy());
   client.on('data', (request) => {
+    if (request.includes('vm.info')) {
+      const body = JSON.stringify({ state: isPaused ? 'Paused' : 'Running' });
+      return void client.write(`HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+    }
     isPaused = request.includes('vm.pause');
     if (isPaused) {
       writeFileSync(`${moment}.new`, describeFolder(folder));

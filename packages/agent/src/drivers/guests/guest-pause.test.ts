@@ -68,13 +68,19 @@ for (const [hypervisor, flag, pause, resume] of [
     const { guest, directory } = await guestOf(t, hypervisor, (at) => ['sh', '-c', 'read x', 'sh', flag, `${at}/api`]);
     const seen: string[] = [];
     let status = 204;
+    let state = 'Running';
     const server = createServer(async (request, response) => {
+      if (request.method === 'GET') return void response.end(JSON.stringify({ state, config: { path: 'grün.img' } }));
       seen.push(`${request.method} ${request.url} ${await text(request)}`);
       response.writeHead(status).end();
     }).listen(join(directory, 'api'));
     t.teardown(() => void server.close());
     await whilePaused(guest, async () => void seen.push('work'));
     t.same(seen.splice(0), [pause, 'work', resume]);
+    state = 'Paused';
+    t.equal(await whilePaused(guest, async () => void seen.push('work')), 0);
+    t.same(seen.splice(0), ['work'], 'a paused guest stays paused');
+    state = 'Running';
     status = 500;
     await t.rejects(
       whilePaused(guest, async () => void seen.push('work')),

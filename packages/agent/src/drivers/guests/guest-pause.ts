@@ -1,7 +1,4 @@
-/**
- * Pauses a guest through its hypervisor's control socket. Sources: qemu-qmp-ref(7), cloud-hypervisor's docs/api.md,
- * firecracker's docs/snapshotting/snapshot-support.md, and microvm.nix's lib/runners for the sockets.
- */
+/** Pauses a guest through its hypervisor's control socket: QMP (qemu-qmp-ref(7)), or one of http-apis.ts. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
@@ -9,9 +6,10 @@ import { DriverFailure, FileRefused } from '../../base/failure.ts';
 import type { ProcessSocket } from '../../base/owned-socket.ts';
 import { readProcess } from '../../base/process-identity.ts';
 import { LineSocket } from '../qmp/line-socket.ts';
-import { controlSocket, flagValues, processSocket } from '../qmp/process-arguments.ts';
+import { controlSocket } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { commandText } from '../qmp/request.ts';
+import { apiSocket, askApi, HTTP_APIS, type HttpApi, isPausedAt } from './http-apis.ts';
 import type { RunningGuest } from './running-guests.ts';
 import { startGuard, type Undo } from './undo-guard.ts';
 
@@ -69,55 +67,22 @@ const QEMU: PauseControl<Required<Connection>> = {
   undo: { request: commandText('cont', 'n3x-undo'), answer: 'n3x-undo' },
 };
 
-function httpRequestText(start: string, body = ''): string {
-  const type = body === '' ? '' : `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n`;
-  return `${start} HTTP/1.1\r\nHost: localhost\r\n${type}\r\n${body}`;
-}
-
-/**
- * Builds the control of a hypervisor with an HTTP API. `flag` is the command-line option that names its socket. `pause`
- * and `resume` are whole HTTP requests.
- */
-function httpControl(flag: string, pause: string, resume: string): PauseControl {
-  const ask = async (lines: LineSocket, request: string, timeoutMs: number): Promise<void> => {
-    const deadline = performance.now() + timeoutMs;
-    lines.send(request);
-    for (;;) {
-      // The status line may not begin its line, because the body of an earlier answer has no line end.
-      const status = /HTTP\/1\.[01] (\d{3})/.exec(await lines.line(deadline))?.[1];
-      if (status?.startsWith('2')) return;
-      if (status !== undefined) throw new Error(`it answered with the status ${status}`);
-    }
-  };
+function httpControl(api: HttpApi): PauseControl {
   return {
-    async socket(pid) {
-      const [value] = await flagValues(pid, flag);
-      return value === undefined ? undefined : processSocket(pid, value.replace(/^path=/, ''));
-    },
+    socket: (pid) => apiSocket(api, pid),
     greet: async (lines) => ({
       lines,
-      runs: () => Promise.resolve(true),
-      pause: (timeoutMs) => ask(lines, pause, timeoutMs),
-      resume: () => ask(lines, resume, RESUME_TIMEOUT_MS),
+      runs: async () => !(await isPausedAt(lines, api, ANSWER_TIMEOUT_MS)),
+      pause: (timeoutMs) => askApi(lines, api.pause, timeoutMs),
+      resume: () => askApi(lines, api.resume, RESUME_TIMEOUT_MS),
     }),
-    undo: { request: resume, answer: 'HTTP/1' },
+    undo: { request: api.resume, answer: 'HTTP/1' },
   };
 }
 
 const CONTROLS: ReadonlyMap<string, PauseControl> = new Map<string, PauseControl>([
   ['qemu', QEMU],
-  [
-    'cloud-hypervisor',
-    httpControl('--api-socket', httpRequestText('PUT /api/v1/vm.pause'), httpRequestText('PUT /api/v1/vm.resume')),
-  ],
-  [
-    'firecracker',
-    httpControl(
-      '--api-sock',
-      httpRequestText('PATCH /vm', '{"state":"Paused"}'),
-      httpRequestText('PATCH /vm', '{"state":"Resumed"}'),
-    ),
-  ],
+  ...HTTP_APIS.entries().map(([name, api]) => [name, httpControl(api)] as const),
 ]);
 
 /** Throws `Unsupported` unless n3x can pause the guest's hypervisor. */
@@ -183,17 +148,18 @@ export async function whilePaused(
 ): Promise<number> {
   const control = controlOf(guest);
   const connection = await connect(guest, control);
+  const notPaused = (error: unknown): never => {
+    throw new DriverFailure('HostError', `${guest.name} could not be paused: ${describeError(error)}`, true);
+  };
   try {
-    if (!(await connection.runs())) return await work(connection.qmp).then(() => 0);
+    if (!(await connection.runs().catch(notPaused))) return await work(connection.qmp).then(() => 0);
     // Record the pause on disk, so that the next n3xd can undo it.
     await guest.note('paused', true);
     const guard = await startGuard(connection.lines, control.undo, limitMs);
     const began = performance.now();
     let isPaused = false;
     try {
-      await connection.pause(limitMs).catch((error: unknown) => {
-        throw new DriverFailure('HostError', `${guest.name} could not be paused: ${describeError(error)}`, true);
-      });
+      await connection.pause(limitMs).catch(notPaused);
       isPaused = true;
       await work(connection.qmp);
       if (!guard.isWaiting()) {

@@ -23,7 +23,7 @@ interface Inspector {
 }
 
 /** What n3xd may have done to a guest and must undo. */
-export type GuestNote = 'paused' | 'frozen' | 'copying';
+export type GuestNote = 'paused' | 'frozen' | 'copying' | 'pool-full';
 
 /** A guest whose process runs. */
 export interface RunningGuest {
@@ -77,7 +77,7 @@ export class RunningGuests implements Guests {
    * Resumes and thaws the guests that an earlier n3xd has left paused or frozen, according to its notes. Never rejects.
    */
   async recover(
-    undo: Readonly<Record<Exclude<GuestNote, 'copying'>, (guest: RunningGuest) => Promise<void>>>,
+    undo: Readonly<Record<'paused' | 'frozen', (guest: RunningGuest) => Promise<void>>>,
     journal: JournalPort,
   ): Promise<void> {
     const failed = (error: unknown) => journal.log('warn', 'microvm.notResumed', { error: describeError(error) });

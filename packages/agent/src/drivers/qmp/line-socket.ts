@@ -41,13 +41,24 @@ export class LineSocket {
 
   /** The next line. Rejects when the connection ends, or at `deadline` on the clock of `performance.now()`. */
   async line(deadline: number): Promise<string> {
-    for (;;) {
-      const end = this.#unread.indexOf('\n');
-      if (end >= 0) {
-        const line = this.#unread.slice(0, end).trim();
-        this.#unread = this.#unread.slice(end + 1);
-        return line;
-      }
+    await this.#until(() => this.#unread.includes('\n'), deadline);
+    return this.#take(this.#unread.indexOf('\n') + 1).trim();
+  }
+
+  /** The text of the next `bytes`, after which the other side sends nothing unasked. Rejects like {@link line}. */
+  async text(bytes: number, deadline: number): Promise<string> {
+    await this.#until(() => Buffer.byteLength(this.#unread) >= bytes, deadline);
+    return this.#take(this.#unread.length);
+  }
+
+  #take(characters: number): string {
+    const text = this.#unread.slice(0, characters);
+    this.#unread = this.#unread.slice(characters);
+    return text;
+  }
+
+  async #until(isThere: () => boolean, deadline: number): Promise<void> {
+    while (!isThere()) {
       if (this.socket.destroyed) throw new Error(this.#whyEnded);
       if (performance.now() >= deadline) throw new Error('no answer came in time');
       await new Promise<void>((resolve) => {

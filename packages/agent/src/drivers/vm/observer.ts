@@ -16,12 +16,14 @@ import { readProcess, ticksMs } from '../../base/process-identity.ts';
 import { Watcher } from '../../base/watcher.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { agentAnswers, type GuestProcess } from '../guest-agent/port.ts';
-import { noteFile } from '../guests/running-guests.ts';
+import { HTTP_APIS } from '../guests/http-apis.ts';
+import { type Guests, noteFile } from '../guests/running-guests.ts';
 import type { Claim, Layout } from '../microvm/layout.ts';
 import { observeLive } from '../microvm/live-file.ts';
 import type { Marker, Run } from '../microvm/marker.ts';
 import { markN3xOnly } from '../microvm/n3x-only.ts';
 import { readForwards, readRunner } from '../microvm/runner.ts';
+import type { VolumeStore } from '../storage/volumes/volume-store.ts';
 import type { VmProcess } from '../usage/counters.ts';
 import { CONSOLE_LOG, printsToJournal } from './console/console.ts';
 import type { FrozenVms } from './frozen-vms.ts';
@@ -29,9 +31,11 @@ import { managedOf, readBuild, readLastEnd, readRunners } from './observed-files
 import { PlainPlaces } from './plain-places.ts';
 import { listensOn } from './ports/host-sockets.ts';
 import { guestAccepted } from './ports/qemu-forward.ts';
+import { gaugesOf } from './probes/guest-rooms.ts';
 import { GuestSigns } from './probes/guest-signs.ts';
 import { type Answer, ask, no, type ProbeContext } from './probes/probe.ts';
 import { type Condition, ProbeLoop, UNPROBED } from './probes/probe-loop.ts';
+import { RoomGuard } from './probes/room-guard.ts';
 import { StalledGuests } from './probes/stalled-guests.ts';
 import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
 import type { Switches } from './switch/switches.ts';
@@ -54,6 +58,8 @@ export interface ObserverOptions {
   /** Finds the processes of microVMs that n3x does not manage. */
   readonly supervisor: Pick<Supervisor, 'findForeign'>;
   readonly frozen: FrozenVms;
+  /** For pausing guests before their disks are full. */
+  readonly rooms?: { readonly guests: Guests; readonly store: Pick<VolumeStore, 'pools' | 'driver'> };
   readonly agents?: GuestAgents;
   readonly switches?: Pick<Switches, 'observe'>;
   /** Runs a program with the rights of the VMs' runners. */
@@ -95,6 +101,8 @@ export class Observer {
   readonly #stalled = new StalledGuests(() => this.refresh());
   /** What each guest shows by its console and its reboots, by pid. */
   readonly #signs = new Map<number, GuestSigns>();
+  /** By pid. Null for a guest that needs none, or that n3x cannot pause. */
+  readonly #roomGuards = new Map<number, RoomGuard | null>();
   readonly #volumes: UsedVolumes;
   readonly #places: PlainPlaces;
   readonly #unmanaged: UnmanagedGuests;
@@ -124,7 +132,7 @@ export class Observer {
     clearInterval(this.#quickTimer);
     for (const probed of this.#probes.values()) probed.loop.stop();
     this.#probes.clear();
-    this.#stalled.keep(new Set());
+    this.#forgetOthers(new Set());
     this.#options.agents?.close();
   }
 
@@ -206,10 +214,35 @@ export class Observer {
     this.processes = found.flatMap(({ name, managed, process, bootedRunner: runner }) =>
       managed === undefined || process === undefined ? [] : { name, uid: managed.uid, pid: process.pid, runner },
     );
-    const pids = new Set(running.values());
+    this.#forgetOthers(new Set(running.values()));
+    return this.#options.agents?.processPoll(found) ?? found;
+  }
+
+  #forgetOthers(pids: ReadonlySet<number>): void {
     this.#stalled.keep(pids);
     for (const pid of this.#signs.keys()) if (!pids.has(pid)) this.#signs.delete(pid);
-    return this.#options.agents?.processPoll(found) ?? found;
+    for (const [pid, guard] of this.#roomGuards) {
+      if (pids.has(pid)) continue;
+      guard?.stop();
+      this.#roomGuards.delete(pid);
+    }
+  }
+
+  /** Starts the guard of a process at the first call. */
+  async #roomGuardOf(name: string, pid: number): Promise<RoomGuard | undefined> {
+    const { layout, rooms, onError } = this.#options;
+    const runner = this.#roomGuards.has(pid) ? undefined : await layout.readLink(name, 'booted');
+    if (runner !== undefined && rooms !== undefined) {
+      const { guests, store } = rooms;
+      const gauges = () => gaugesOf(pid, this.#volumes.uidsOf(name), store);
+      const onChange = () => this.#askHypervisor(name, pid);
+      const isGuarded = HTTP_APIS.has((await readRunner(runner)).hypervisor ?? '');
+      this.#roomGuards.set(
+        pid,
+        isGuarded ? new RoomGuard({ name, pid, layout, guests, gauges, onChange, onError }) : null,
+      );
+    }
+    return this.#roomGuards.get(pid) ?? undefined;
   }
 
   async #observeVm(name: string, surveys: InspectorCache): Promise<ObservedVm | undefined> {
@@ -279,12 +312,14 @@ export class Observer {
     const process = await inspect(name, claim.marker);
     const live = await observeLive(layout, name, process?.pid);
     const isUpkeepDue = this.#pollCount % UPKEEP_EVERY === 0;
+    const guard = process && (await this.#roomGuardOf(name, process.pid));
     // Asking QEMU may resume the guest, which must not happen during a freeze or a live migration.
     if (process !== undefined && !frozen.has(name) && !isMigrationUnderWay(live.transfer)) {
       // Ask at every check while the guest is stopping or unhealthy, because a stop must learn soon that the guest
       // cannot shut down.
       const isUrgent = claim.marker.run?.stopping === true || claim.marker.run?.unhealthySaid !== undefined;
-      if (isUpkeepDue || isUrgent || !this.#stalled.isExecuting(process.pid)) this.#askQemu(name, process.pid);
+      const mayStand = guard?.pause !== undefined || !this.#stalled.isExecuting(process.pid);
+      if (isUpkeepDue || isUrgent || mayStand) this.#askHypervisor(name, process.pid);
     }
     // This limits the size of the console's log.
     if (isUpkeepDue) await supervisor.limitConsoleLog(name);
@@ -353,11 +388,12 @@ export class Observer {
   }
 
   /**
-   * Asks QEMU whether the guest runs, and tells the guest agents when it was resumed. A pause due to a full pool may be
+   * Asks whether the guest runs, and tells the guest agents when it was resumed. A pause due to a full pool may be
    * over before any poll has shown it.
    */
-  #askQemu(name: string, pid: number): void {
-    void this.#stalled.ask(pid, () => this.#options.agents?.notePause({ name, pid }, false));
+  #askHypervisor(name: string, pid: number): void {
+    const onContinued = () => this.#options.agents?.notePause({ name, pid }, false);
+    void this.#stalled.ask(pid, onContinued, this.#roomGuards.get(pid) ?? undefined);
   }
 
   /**

@@ -95,6 +95,11 @@ export class UsedVolumes {
     return volumes;
   }
 
+  /** The uids of a VM's volumes, as last read. */
+  uidsOf(vm: string): string[] {
+    return this.#cache.get(vm)?.volumes.map(({ uid }) => uid) ?? [];
+  }
+
   /** Drops the cached lists that are older than `ageMs`. */
   forget(ageMs = FRESH_MS): void {
     for (const [vm, { atMs }] of this.#cache) if (performance.now() - atMs >= ageMs) this.#cache.delete(vm);

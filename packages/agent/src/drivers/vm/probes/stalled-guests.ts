@@ -8,10 +8,12 @@ import { standstillOf } from '@n3x/core/model/vm/run-state';
 import { bootMs } from '../../../base/boot-clock.ts';
 import { exists } from '../../../base/files.ts';
 import { isOnCopy } from '../../guests/guest-disks.ts';
+import { isPausedAt, withApi } from '../../guests/http-apis.ts';
 import { noteFile } from '../../guests/running-guests.ts';
 import { LineSocket } from '../../qmp/line-socket.ts';
 import { controlSocket, resolveProcessPath } from '../../qmp/process-arguments.ts';
 import { Qmp } from '../../qmp/qmp.ts';
+import type { RoomGuard } from './room-guard.ts';
 
 /** Time in ms to wait after a resume. By then, a write that still fails has paused the guest again. */
 const RETRY_MS = 200;
@@ -19,6 +21,10 @@ const ANSWER_TIMEOUT_MS = 2_000;
 /** Time in ms to wait for the control socket. A runner's shutdown script may keep it for 15 s at a time. */
 const SOCKET_WAIT_MS = 20_000;
 const TPM_LOST = 'its TPM has ended: check that its pool has free space, and restart the VM';
+const NEARLY_FULL =
+  'the guest is paused, because the disk with its images is nearly full: free some space on this host, and the guest continues';
+const RAN_FULL =
+  'the disk with its images ran full before the guest was paused, so it may have lost writes: free some space on this host, and then check its files';
 
 /** What is wrong with a guest. Empty if nothing is. */
 interface Finding {
@@ -26,7 +32,24 @@ interface Finding {
   readonly problem?: string | undefined;
 }
 
-/** Tells a guest that was paused for lack of disk space to continue. Returns what is still wrong. */
+/** Whether n3x has paused the guest for a snapshot. */
+function isInSnapshot(pid: number): Promise<boolean> {
+  return exists(resolveProcessPath(pid, noteFile('paused')));
+}
+
+/** Examines a guest of another hypervisor than QEMU. */
+async function examineByHttp(pid: number, signal: AbortSignal, guard: Pick<RoomGuard, 'pause'>): Promise<Finding> {
+  // These APIs serve several clients, so a pause of n3x may begin or end during the question.
+  const pause = guard.pause;
+  const wasInSnapshot = await isInSnapshot(pid);
+  if ((await withApi(pid, signal, (lines, api) => isPausedAt(lines, api, ANSWER_TIMEOUT_MS))) !== true) return {};
+  if ((guard.pause ?? pause) !== undefined)
+    return { runState: 'io-error', problem: (guard.pause ?? pause) === 'late' ? RAN_FULL : NEARLY_FULL };
+  if (wasInSnapshot || (await isInSnapshot(pid))) return {};
+  return { runState: 'paused', problem: standstillOf('paused').message };
+}
+
+/** Tells a guest of QEMU that was paused for lack of disk space to continue. Returns what is still wrong. */
 async function resumeAndExamine(pid: number, signal: AbortSignal, onContinued?: () => void): Promise<Finding> {
   const socket = await controlSocket(pid);
   if (socket === undefined) return {};
@@ -42,7 +65,7 @@ async function resumeAndExamine(pid: number, signal: AbortSignal, onContinued?: 
   }
   // The note file shows that n3x paused the guest for a snapshot. A snapshot holds the control socket during its pause,
   // so this pause is left over from an earlier n3xd, and is about to be undone.
-  if (runState === 'paused' && (await exists(resolveProcessPath(pid, noteFile('paused'))))) return {};
+  if (runState === 'paused' && (await isInSnapshot(pid))) return {};
   const tpm = (await qmp.execute('query-chardev')).find(({ label }) => label === 'swtpm');
   const problem = tpm?.filename.startsWith('disconnected:') ? TPM_LOST : undefined;
   if (runState === 'running') return { problem };
@@ -51,8 +74,8 @@ async function resumeAndExamine(pid: number, signal: AbortSignal, onContinued?: 
 }
 
 /**
- * The guests of a host that QEMU does not execute, or that have lost their TPM. All methods take a pid, and use QEMU's
- * last answer.
+ * The guests of a host that their hypervisor does not execute, or that have lost their TPM. All methods take a pid, and use
+ * the hypervisor's last answer.
  */
 export class StalledGuests {
   readonly #pendingQueries = new Map<number, AbortController>();
@@ -91,15 +114,17 @@ export class StalledGuests {
 
   /**
    * Queries QEMU, and resumes the guest if its disk has free space again. Never rejects, and does nothing while an
-   * answer is awaited.
+   * answer is awaited. With a `guard`, the hypervisor is another one.
    */
-  async ask(pid: number, onContinued?: () => void): Promise<void> {
+  async ask(pid: number, onContinued?: () => void, guard?: Pick<RoomGuard, 'pause'>): Promise<void> {
     if (this.#pendingQueries.has(pid)) return;
     const asking = new AbortController();
     this.#pendingQueries.set(pid, asking);
     const previous = this.#findings.get(pid);
     // If another client holds the control socket, or the process has ended, the next attempt will tell.
-    const finding = await resumeAndExamine(pid, asking.signal, onContinued).catch(() => undefined);
+    const { signal } = asking;
+    const examining = guard ? examineByHttp(pid, signal, guard) : resumeAndExamine(pid, signal, onContinued);
+    const finding = await examining.catch(() => undefined);
     this.#pendingQueries.delete(pid);
     if (finding === undefined) return;
     const hasContinued = previous?.runState !== undefined && finding.runState === undefined;
