@@ -187,8 +187,8 @@ export class TestHost extends Place {
   }
 
   /** Waits until the host has these networks, each with its problem. */
-  async has(problems: Readonly<Record<string, string | RegExp>>): Promise<void> {
-    await until(`the host has ${Object.keys(problems).join(', ') || 'no network'}`, PATIENCE_MS, async () => {
+  async has(problems: Readonly<Record<string, string | RegExp>>, patienceMs = PATIENCE_MS): Promise<void> {
+    await until(`the host has ${Object.keys(problems).join(', ') || 'no network'}`, patienceMs, async () => {
       const right = this.#seen.every(({ name, problem }) => {
         const expected = problems[name];
         return expected instanceof RegExp ? expected.test(problem) : expected === problem;

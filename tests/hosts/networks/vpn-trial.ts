@@ -160,7 +160,7 @@ class Sites {
     for (const id of IDS) this.host(id).keep(hostNetworks(this.cluster.state, id));
     for (const id of IDS) {
       const { peers, networks } = hostNetworks(this.cluster.state, id);
-      await this.host(id).has({ lan: '' });
+      await this.host(id).has({ lan: '' }, PATIENCE_MS);
       await soon(`host ${id} has its peers and its MTU`, async () => {
         const bridge = await this.host(id).must('ip', 'link', 'show', 'n3-br42');
         return (await this.targets(id)).join() === peers.join() && bridge.includes(` mtu ${networks[0]?.mtu} `);
