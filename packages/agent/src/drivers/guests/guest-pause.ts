@@ -10,7 +10,7 @@ import { controlSocket } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { commandText } from '../qmp/request.ts';
 import { apiSocket, askApi, HTTP_APIS, type HttpApi, isPausedAt } from './http-apis.ts';
-import type { RunningGuest } from './running-guests.ts';
+import { PAUSES, type RunningGuest } from './running-guests.ts';
 import { startGuard, type Undo } from './undo-guard.ts';
 
 /** Longest pause in ms. The guest then continues, and the work counts as failed. */
@@ -141,11 +141,13 @@ export async function withControl<T>(
  * anyway. The guest is resumed after `limitMs` at the latest, even if n3xd dies. If `work` takes longer than that, this
  * waits for it and then rejects. `work` gets the control connection if the hypervisor is QEMU.
  */
-export async function whilePaused(
-  guest: RunningGuest,
-  work: (control: Qmp | undefined) => Promise<void>,
-  limitMs = PAUSE_LIMIT_MS,
-): Promise<number> {
+export function whilePaused(guest: RunningGuest, work: PausedWork, limitMs = PAUSE_LIMIT_MS): Promise<number> {
+  return PAUSES.run(String(guest.pid), () => pauseFor(guest, work, limitMs));
+}
+
+type PausedWork = (control: Qmp | undefined) => Promise<void>;
+
+async function pauseFor(guest: RunningGuest, work: PausedWork, limitMs: number): Promise<number> {
   const control = controlOf(guest);
   const connection = await connect(guest, control);
   const notPaused = (error: unknown): never => {

@@ -37,6 +37,9 @@ export interface RunningGuest {
   note(what: GuestNote, isSet: boolean): Promise<void>;
 }
 
+/** By pid: lets only one part of n3xd at a time pause a guest, or rely on its pause. Stops do not queue here. */
+export const PAUSES = new KeyedQueue();
+
 /** The guests of a host. */
 export interface Guests {
   /**

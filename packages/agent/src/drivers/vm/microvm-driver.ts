@@ -203,7 +203,7 @@ export class MicrovmDriver implements DriverPort {
       supervisor: choice.kind === 'systemd' ? this.#systemd : this.#direct,
       supervisorOf: (marker) => this.#supervisorOf(marker),
       frozen: this.#frozen,
-      rooms: { guests: this.guests, store: options.volumes.store },
+      store: options.volumes.store,
       agents: this.agents,
       switches: this.#switches,
       exec,

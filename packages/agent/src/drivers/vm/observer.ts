@@ -17,7 +17,7 @@ import { Watcher } from '../../base/watcher.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { agentAnswers, type GuestProcess } from '../guest-agent/port.ts';
 import { HTTP_APIS } from '../guests/http-apis.ts';
-import { type Guests, noteFile } from '../guests/running-guests.ts';
+import { noteFile } from '../guests/running-guests.ts';
 import type { Claim, Layout } from '../microvm/layout.ts';
 import { observeLive } from '../microvm/live-file.ts';
 import type { Marker, Run } from '../microvm/marker.ts';
@@ -40,7 +40,7 @@ import { StalledGuests } from './probes/stalled-guests.ts';
 import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
 import type { Switches } from './switch/switches.ts';
 import { UnmanagedGuests } from './unmanaged-guests.ts';
-import { UsedVolumes } from './used-volumes.ts';
+import { UsedVolumes, volumeUidsOf } from './used-volumes.ts';
 
 /** Time in ms between two full checks, and between two checks of the known processes. */
 const FULL_POLL_MS = 3000;
@@ -59,7 +59,7 @@ export interface ObserverOptions {
   readonly supervisor: Pick<Supervisor, 'findForeign'>;
   readonly frozen: FrozenVms;
   /** For pausing guests before their disks are full. */
-  readonly rooms?: { readonly guests: Guests; readonly store: Pick<VolumeStore, 'pools' | 'driver'> };
+  readonly store?: Pick<VolumeStore, 'pools' | 'driver'>;
   readonly agents?: GuestAgents;
   readonly switches?: Pick<Switches, 'observe'>;
   /** Runs a program with the rights of the VMs' runners. */
@@ -230,17 +230,13 @@ export class Observer {
 
   /** Starts the guard of a process at the first call. */
   async #roomGuardOf(name: string, pid: number): Promise<RoomGuard | undefined> {
-    const { layout, rooms, onError } = this.#options;
+    const { layout, store, onError } = this.#options;
     const runner = this.#roomGuards.has(pid) ? undefined : await layout.readLink(name, 'booted');
-    if (runner !== undefined && rooms !== undefined) {
-      const { guests, store } = rooms;
-      const gauges = () => gaugesOf(pid, this.#volumes.uidsOf(name), store);
+    if (runner !== undefined && store !== undefined) {
+      const gauges = async () => await gaugesOf(pid, await volumeUidsOf(layout, name), store);
       const onChange = () => this.#askHypervisor(name, pid);
       const isGuarded = HTTP_APIS.has((await readRunner(runner)).hypervisor ?? '');
-      this.#roomGuards.set(
-        pid,
-        isGuarded ? new RoomGuard({ name, pid, layout, guests, gauges, onChange, onError }) : null,
-      );
+      this.#roomGuards.set(pid, isGuarded ? new RoomGuard({ name, pid, layout, gauges, onChange, onError }) : null);
     }
     return this.#roomGuards.get(pid) ?? undefined;
   }

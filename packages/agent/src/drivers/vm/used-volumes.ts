@@ -55,6 +55,11 @@ async function linksOf(layout: Directories, vm: string): Promise<Link[]> {
   return links;
 }
 
+/** The uids of the volumes that a VM was last started with. */
+export async function volumeUidsOf(layout: Directories, vm: string): Promise<string[]> {
+  return [...(await linksOf(layout, vm)), ...(await readPlacesRecord(layout, vm)).attached].map(({ uid }) => uid);
+}
+
 /** Removes the links to volumes that a VM no longer has. Call it before a start. Rejects with a system error. */
 export async function unlinkOthers(layout: Directories, vm: string, kept: readonly { name: string }[]): Promise<void> {
   for (const { name } of await linksOf(layout, vm)) {
@@ -93,11 +98,6 @@ export class UsedVolumes {
     const volumes = await this.#read(vm, pid);
     this.#cache.set(vm, { key, volumes, atMs: performance.now() });
     return volumes;
-  }
-
-  /** The uids of a VM's volumes, as last read. */
-  uidsOf(vm: string): string[] {
-    return this.#cache.get(vm)?.volumes.map(({ uid }) => uid) ?? [];
   }
 
   /** Drops the cached lists that are older than `ageMs`. */

@@ -4,6 +4,7 @@ import {
   FAILED_UNITS_MAX,
   showsEmergency,
   showsPowerOff,
+  showsRestart,
   UNITS_MARK,
   unitsReportIn,
 } from './console-signs.ts';
@@ -32,6 +33,8 @@ t.test('a displayed log is neither a crash nor the end', async (t) => {
   t.equal(crashIn('Watchdog triggered: 21 seconds since last ping\n'), 'reset-by-watchdog');
   t.equal(crashIn(panic + halt), undefined);
   t.ok(showsPowerOff(halt));
+  const restart = '[ 9.1] reboot: Restarting system\r\n';
+  t.same([halt + restart, restart + halt, ''].map(showsRestart), [true, false, false]);
   t.notOk(showsPowerOff(`${halt}# `));
   t.notOk(showsPowerOff('Jan 03 web kernel: reboot: System halted\r\n'));
 });

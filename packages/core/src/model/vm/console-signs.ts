@@ -63,6 +63,11 @@ export function showsPowerOff(text: string): boolean {
   return HALTED.test(text);
 }
 
+/** Whether the last shutdown was that of a reboot. */
+export function showsRestart(text: string): boolean {
+  return [...text.matchAll(SHUTDOWN)].at(-1)?.[0].endsWith('Restarting system') === true;
+}
+
 /** The output of the current boot, for a guest that reboots without a new process. */
 export function sinceLastShutdown(text: string): string {
   return textAfterLast(SHUTDOWN, text) ?? text;

@@ -43,6 +43,8 @@ export interface ImagePair {
 export interface PoolRoom {
   readonly sizeBytes: number;
   readonly freeBytes: number;
+  /** Further free space, which is kept for running guests. */
+  readonly keptBytes?: number;
   readonly refusal?: DriverFailure;
 }
 

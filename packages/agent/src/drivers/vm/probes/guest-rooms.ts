@@ -4,16 +4,17 @@ import type { Room } from '@n3x/core/model/volume/headroom';
 import { lstat, readlink, stat, statfs } from '../../../base/disk.ts';
 import { exists, namesIn, unlessGone, unlessMissing } from '../../../base/files.ts';
 import { DirectoryPool } from '../../storage/pools/directory-pool.ts';
+import type { PoolDriver } from '../../storage/pools/pool-driver.ts';
 import type { VolumeStore } from '../../storage/volumes/volume-store.ts';
 
 /** Maximum number of descriptors that are read. A hypervisor opens its disks early. */
 const DESCRIPTORS_MAX = 1024;
 /** The mode of a descriptor's link, if it is open for reading and writing. */
 const READ_WRITE = 0o600;
-/** The type of ext4 in statfs(2). It overwrites blocks in place, so only a hole needs new space. */
-const EXT4 = 0xef53;
+/** Time in ms for which the measurement of a pool of devices counts. Each one runs a program. */
+const POOL_MS = 1_000;
 
-/** Measures one place. Undefined if the guest needs no more space there. */
+/** Measures one place. Undefined if it is gone. */
 export type Gauge = () => Promise<Room | undefined>;
 
 /** The plain files that a process reads and writes. Its memory has no name, and it only writes its logs. */
@@ -31,10 +32,18 @@ async function imagesOf(pid: number): Promise<string[]> {
 }
 
 async function roomOfImage(path: string): Promise<Room | undefined> {
-  const [file, disk] = await Promise.all([unlessMissing(stat(path)), unlessMissing(statfs(path))]);
-  if (file === undefined || disk === undefined) return undefined;
-  if (disk.type === EXT4 && file.blocks * 512 >= file.size) return undefined;
-  return { sizeBytes: disk.blocks * disk.bsize, freeBytes: disk.bavail * disk.bsize };
+  const disk = await unlessMissing(statfs(path));
+  return disk && { sizeBytes: disk.blocks * disk.bsize, freeBytes: disk.bavail * disk.bsize };
+}
+
+function poolGauge(driver: PoolDriver): Gauge {
+  let last: { readonly room: Room; readonly atMs: number } | undefined;
+  return async () => {
+    if (last !== undefined && performance.now() - last.atMs < POOL_MS) return last.room;
+    const { sizeBytes, freeBytes, keptBytes = 0 } = await driver.room();
+    last = { room: { sizeBytes, freeBytes: freeBytes + keptBytes }, atMs: performance.now() };
+    return last.room;
+  };
 }
 
 /** One gauge for each image of a process, whether that is a volume or not, and one for each pool of devices with one of its volumes. */
@@ -51,8 +60,7 @@ export async function gaugesOf(
   for (const { name, path } of store.pools) {
     const driver = store.driver(name);
     if (driver instanceof DirectoryPool) continue;
-    if ((await Promise.all(uids.map((uid) => exists(join(path, uid))))).includes(true))
-      gauges.push(() => driver.room());
+    if ((await Promise.all(uids.map((uid) => exists(join(path, uid))))).includes(true)) gauges.push(poolGauge(driver));
   }
   return gauges;
 }

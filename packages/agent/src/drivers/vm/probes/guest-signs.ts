@@ -5,6 +5,7 @@ import {
   crashIn,
   showsEmergency,
   showsPowerOff,
+  showsRestart,
   type UnitsReport,
   unitsReportIn,
 } from '@n3x/core/model/vm/console-signs';
@@ -68,7 +69,7 @@ export class GuestSigns {
     if (hasRebooted || isStuck) this.runState ??= crashIn(text);
     // Other hypervisors may keep running after the guest has powered off. On x86, firecracker has no device for that.
     if (hypervisor !== 'qemu' && showsPowerOff(text)) this.runState ??= POWERED_OFF;
-    if (isStuck) this.runState ??= REBOOTING;
+    if (isStuck && showsRestart(text)) this.runState ??= REBOOTING;
   }
 
   async #noteReboot(wasReady: boolean): Promise<boolean> {

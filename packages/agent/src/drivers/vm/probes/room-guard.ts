@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { headroomIn } from '@n3x/core/model/volume/headroom';
 import { discard } from '../../../base/guarded-files.ts';
 import { askApi, isPausedAt, withApi } from '../../guests/http-apis.ts';
-import { type Guests, noteFile } from '../../guests/running-guests.ts';
+import { noteFile, PAUSES } from '../../guests/running-guests.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import type { Gauge } from './guest-rooms.ts';
 
@@ -22,7 +22,6 @@ export interface RoomGuardOptions {
   readonly name: string;
   readonly pid: number;
   readonly layout: Layout;
-  readonly guests: Guests;
   readonly gauges: () => Promise<Gauge[]>;
   readonly onChange: () => void;
   /** Gets only the first of several failures in a row. */
@@ -76,33 +75,31 @@ export class RoomGuard {
   async #step(gauges: readonly Gauge[]): Promise<number> {
     const rooms = (await Promise.all(gauges.map((measure) => measure()))).flatMap((room) => room ?? []);
     const { mustPause, hasRunOut, nextMs } = headroomIn(rooms, this.pause !== undefined);
-    if (mustPause) await this.#pauseGuest(hasRunOut);
-    else if (this.pause !== undefined) await this.#resumeGuest();
+    if (!mustPause && this.pause === undefined) return nextMs;
+    const { name, pid, layout } = this.#options;
+    await PAUSES.run(String(pid), () => (mustPause ? this.#pauseGuest(hasRunOut) : this.#resumeGuest()));
+    // The note may be on the full disk, so it must not hold up the pause, and may need several attempts.
+    if (this.pause !== undefined && !(await layout.has(name, NOTE))) await layout.writeFile(name, NOTE, '');
     return this.pause === undefined ? nextMs : REST_MS;
   }
 
   /** A guest that somebody else has paused is theirs to resume. If they do, the next step pauses it. */
   async #pauseGuest(hasRunOut: boolean): Promise<void> {
-    const { name, pid, layout, onChange } = this.#options;
+    const { pid, onChange } = this.#options;
     await withApi(pid, this.#abort.signal, async (lines, api) => {
       if (await isPausedAt(lines, api, ANSWER_TIMEOUT_MS)) return;
       // The request may take effect although its answer is lost.
       this.pause = hasRunOut ? 'late' : 'in-time';
       await askApi(lines, api.pause, ANSWER_TIMEOUT_MS).finally(onChange);
-      // The note may be on the full disk, so it must not hold up the pause.
-      await layout.writeFile(name, NOTE, '');
     });
   }
 
   async #resumeGuest(): Promise<void> {
-    const { name, pid, layout, guests, onChange } = this.#options;
-    // A snapshot that has found the guest paused relies on that.
-    await guests.hold(name, async () => {
-      await withApi(pid, this.#abort.signal, async (lines, api) => {
-        if (await isPausedAt(lines, api, ANSWER_TIMEOUT_MS)) await askApi(lines, api.resume, ANSWER_TIMEOUT_MS);
-      });
-      await discard(layout.path(name, NOTE));
+    const { name, pid, layout, onChange } = this.#options;
+    await withApi(pid, this.#abort.signal, async (lines, api) => {
+      if (await isPausedAt(lines, api, ANSWER_TIMEOUT_MS)) await askApi(lines, api.resume, ANSWER_TIMEOUT_MS);
     });
+    await discard(layout.path(name, NOTE));
     this.pause = undefined;
     onChange();
   }

@@ -82,7 +82,7 @@ export class DevicePool implements PoolDriver {
   async room(): Promise<PoolRoom> {
     const { sizeBytes, freeBytes, refusal } = await this.#readState();
     const usable = Math.max(0, Math.floor(freeBytes - sizeBytes * RESERVED_FRACTION));
-    return { sizeBytes, freeBytes: usable, ...(refusal && { refusal }) };
+    return { sizeBytes, freeBytes: usable, keptBytes: freeBytes - usable, ...(refusal && { refusal }) };
   }
 
   async health(): Promise<PoolHealth> {

@@ -77,7 +77,8 @@ t.test('lists of blocks are read, or not trusted at all', async (t) => {
 t.test('a working pool reports its room and its images', async (t) => {
   const { pool, image, empty } = await setUp(REPORT);
   t.same(await pool.abilities(), { backend: 'lvm-thin', snapshots: 'instant', changes: true });
-  t.same(await pool.room(), { sizeBytes: 1024 * MIB, freeBytes: Math.floor(0.95 * 1024 * MIB) });
+  const freeBytes = Math.floor(0.95 * 1024 * MIB);
+  t.same(await pool.room(), { sizeBytes: 1024 * MIB, freeBytes, keptBytes: 1024 * MIB - freeBytes });
   t.same([await pool.size(image), await pool.size(empty)], [{ bytes: 64 * MIB, usedBytes: 0 }, undefined]);
 });
 
