@@ -27,6 +27,9 @@ const OPTION_REPLY = { ack: 1, context: 4, firstError: 2 ** 31 } as const;
 const COMMAND = { read: 0, blockStatus: 7 } as const;
 const CHUNK = { isLast: 1, blockStatus: 5 } as const;
 
+/** QEMU has answered a read with an error. */
+export class ReadRefused extends Error {}
+
 /** A byte range of a disk. */
 interface Range {
   readonly offset: number;
@@ -130,7 +133,8 @@ export class NbdClient implements AsyncDisposable {
         const destination = pendingBuffers.get(header.readUInt32BE(12));
         if (header.readUInt32BE(0) !== MAGIC.simpleReply || destination === undefined)
           throw new Error('QEMU sent an unexpected answer');
-        if (header.readUInt32BE(4) !== 0) throw new Error(`QEMU cannot read it (error ${header.readUInt32BE(4)})`);
+        if (header.readUInt32BE(4) !== 0)
+          throw new ReadRefused(`QEMU cannot read it (error ${header.readUInt32BE(4)})`);
         pendingBuffers.delete(header.readUInt32BE(12));
         await this.#readInto(destination);
       }

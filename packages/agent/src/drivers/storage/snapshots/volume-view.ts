@@ -23,6 +23,7 @@ import {
   writtenSince,
 } from '../../guests/disk-views.ts';
 import { withControl } from '../../guests/guest-pause.ts';
+import { ReadRefused } from '../../guests/nbd-client.ts';
 import { ImageFile } from '../copy/image-file.ts';
 import { READ_BYTES } from '../copy/range-frames.ts';
 import { splitIntoReads } from '../copy/range-plan.ts';
@@ -54,7 +55,7 @@ const qemuSchema = z.object({
   /** QEMU's node of the disk. */
   node: z.string(),
   /**
-   * Identifies QEMU's NBD server, through which the view is read. From `nbdServerId`. Absent until the view is readable.
+   * Identifies QEMU's NBD server, through which the view is read. From `nbdServerId`. Absent while the view is not readable.
    */
   server: z.string().optional(),
 });
@@ -118,7 +119,7 @@ export class VolumeView implements ImageView {
   }
 
   /** Records a view. Call this before creating it in QEMU, so that a crash leaves no unrecorded view there. */
-  static async record({ directory }: PooledImage, record: ViewRecord): Promise<void> {
+  static async record({ directory }: Pick<PooledImage, 'directory'>, record: ViewRecord): Promise<void> {
     await writeFileAtomically(join(directory, VIEW_FILE), `${JSON.stringify(record)}\n`, 0o644);
   }
 
@@ -276,6 +277,17 @@ export class VolumeView implements ImageView {
     return ranges && laterWrites && intersect(span(0, this.bytes), union(ranges, laterWrites));
   }
 
+  /** From 10.1 on, QEMU keeps exporting a view whose old data it has failed to save, and fails all its reads. */
+  async #giveUp(cause: ReadRefused): Promise<DriverFailure> {
+    const record = await readViewRecord(this.#directory);
+    if (record?.qemu !== undefined) {
+      const unreadable = { ...record, qemu: { ...record.qemu, server: undefined } };
+      await unlessMissing(VolumeView.record({ directory: this.#directory }, unreadable));
+    }
+    const message = 'the snapshot has ended, because its pool was full for a moment, or its disk has failed';
+    return new DriverFailure('VolumeMissing', message, true, cause);
+  }
+
   /**
    * Runs `work`, and rejects with `VolumeMissing` if the view has ended. QEMU fails the reads of an ended view by
    * itself. A file does not, so it is checked afterwards.
@@ -288,6 +300,7 @@ export class VolumeView implements ImageView {
     };
     const result = await work().catch(async (error: unknown) => {
       if (!(await this.isOpen())) throw ended(error);
+      if (error instanceof ReadRefused) throw await this.#giveUp(error);
       throw new DriverFailure('HostError', `the snapshot cannot be read: ${describeError(error)}`, true, error);
     });
     if (this.#record.qemu === undefined && !(await this.isOpen())) throw ended();
