@@ -261,8 +261,8 @@ export class Observer {
     if (claim.mark === undefined) await layout.sign(layout.directory(name));
     const running = process ?? endingProcess(claim.marker);
     const isReceiving = live.transfer?.side === 'receiver' && isMigrationUnderWay(live.transfer);
-    const condition =
-      running === undefined || isReceiving ? UNPROBED : this.#condition(name, claim.marker, running.pid);
+    const probedPid = isReceiving ? undefined : running?.pid;
+    const condition = probedPid === undefined ? UNPROBED : this.#condition(name, claim.marker, probedPid);
     // Read the console after the condition, so that the signs of a ready guest include all that it printed before it
     // was ready.
     if (process !== undefined) await this.#readSigns(name, process.pid, links.bootedRunner, condition);
@@ -274,8 +274,9 @@ export class Observer {
       ...links,
       ...(await this.#otherRunners(name, running?.pid)),
       ...live,
-      ...healthOf(condition),
       ...(await readBuild(layout, name, marker, { links, isLinked })),
+      // A stall and its explanation must be of one moment.
+      ...healthOf(this.#withStall(condition, probedPid)),
       ...(running && this.#processOf(marker, running)),
       ...(await readLastEnd(layout, name, marker, running)),
       ...used,
@@ -430,10 +431,8 @@ export class Observer {
     return await this.#options.layout.updateMarker(name, (before) => ({ ...before, volumes: images }));
   }
 
-  /** The condition of the guest in this run. Starts to probe it if necessary. */
-  #condition(name: string, marker: Marker, pid: number): Condition {
-    const condition = this.#probedCondition(name, marker, pid);
-    const said = this.#stalled.problem(pid);
+  #withStall(condition: Condition, pid: number | undefined): Condition {
+    const said = pid === undefined ? undefined : this.#stalled.problem(pid);
     return said === undefined ? condition : { ...condition, unhealthy: true, said };
   }
 
@@ -441,7 +440,7 @@ export class Observer {
    * Returns the condition that the probes have found so far. Starts a new probe loop if the run or the probe settings
    * have changed.
    */
-  #probedCondition(name: string, marker: Marker, pid: number): Condition {
+  #condition(name: string, marker: Marker, pid: number): Condition {
     const { run } = marker;
     if (run === null) return UNPROBED;
     const last = this.#probes.get(name);
