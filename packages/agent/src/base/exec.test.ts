@@ -1,4 +1,7 @@
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { PassThrough } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import t from 'tap';
 import { eventually, isAlive } from '../drivers/vm/test-host.ts';
 import { childEnvironment, exec, signalGroup, signalProcess, Tail } from './exec.ts';
@@ -57,4 +60,18 @@ t.test('nothing speaks in the name of the daemon', async (t) => {
   });
   t.equal((await exec(['/bin/sh', '-c', 'echo "[$NOTIFY_SOCKET]"'], { timeoutMs: 10_000 })).stdout, '[]\n');
   t.match(childEnvironment({ A: 'b' }), { A: 'b', PATH: process.env['PATH'] });
+});
+
+t.test('a run ends although nobody reads the rest of its output', async (t) => {
+  for (const way of ['signal', 'close'] as const) {
+    const left = new AbortController();
+    const output = new PassThrough({ highWaterMark: 1 });
+    let pid = 0;
+    const options = { timeoutMs: 60_000, output, signal: left.signal, onStart: (one: number) => (pid = one) };
+    const running = exec(['sh', '-c', 'for n in 1 2 3 4 5 6; do head -c 30000 /dev/zero; sleep 0.02; done'], options);
+    while (existsSync(`/proc/${pid}`)) await sleep(5);
+    if (way === 'signal') left.abort();
+    else output.destroy();
+    t.has(await running, { timedOut: false, code: null }, way);
+  }
 });

@@ -136,10 +136,15 @@ export const exec: Exec = (argv, options) => {
     if (child.pid !== undefined) options.onStart?.(child.pid);
     const tails = { stdout: new Tail(keep), stderr: new Tail(keep) };
     let timedOut = false;
+    let isCut = false;
     let spawnError: string | undefined;
     const end = () => {
       if (options.end === undefined || child.pid === undefined) signalGroup(child.pid, 'SIGKILL');
       else options.end(child.pid);
+      if (options.output === undefined || child.stdout?.readableEnded !== false) return;
+      // The child closes only once all its output is read.
+      isCut = true;
+      child.stdout.unpipe().resume();
     };
     const timer = setTimeout(() => {
       timedOut = true;
@@ -175,7 +180,8 @@ export const exec: Exec = (argv, options) => {
       options.signal?.removeEventListener('abort', end);
       output?.removeListener('close', end);
       resolve({
-        code: spawnError === undefined ? code : null,
+        // A run whose output was cut is no success.
+        code: spawnError !== undefined || (isCut && code === 0) ? null : code,
         signal,
         stdout: tails.stdout.text(),
         stderr: tails.stderr.text(),
