@@ -132,6 +132,7 @@ esac
 if [ "${N3X_SETUP:-}" = hosts ]; then
   have sqlite3 || need 'sqlite3' sqlite3
   have setfattr || need 'setfattr' attr
+  have setfacl || need 'setfacl' acl
   have "${N3X_CHROMIUM:-chromium-headless-shell}" || have chromium || need 'Chromium' chromium-headless-shell
 fi
 # The servers of tests/e2e/restic and tests/e2e/power. With micromamba, a newer rclone comes below.
