@@ -57,7 +57,8 @@ export const SECTIONS = {
   },
   networks: {
     title: 'Networks of VMs',
-    about: 'Guests are network namespaces. "By hand" is the same bridge and VXLAN without a firewall. Medians of 15. In a profile of TCP across hosts, the rules of both hosts take about 5 %, and the tracking of connections 2 %.',
+    about:
+      'Guests are network namespaces. "By hand" is the same bridge and VXLAN without a firewall. Medians of 15. In a profile of TCP across hosts, the rules of both hosts take about 5 %, and the tracking of connections 2 %.',
   },
   carried: {
     title: 'Carried networks',
