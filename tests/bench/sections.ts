@@ -101,7 +101,7 @@ export const SECTIONS = {
   aging: {
     title: 'Replicas of aged disks',
     about:
-      'One block of a running guest changes, which also has the small volume of UEFI. Each figure covers a whole round on both hosts, without the cluster and without encryption. Writes are counted at the block device, so most are those of the journal. An aged disk has had a snapshot, and 40 scattered writes for each MiB. "By reflinks" is what other hypervisors get. QEMU alone copies into a local file, and has no snapshots to keep.',
+      'One block of a running guest changes, which also has the small volume of UEFI. Each figure covers a whole round on both hosts, without the cluster and without encryption. Writes are counted at the block device, so most are those of the journal: on ext4, the records of a round commit it 57 times. An aged disk has had a snapshot, and 40 scattered writes for each MiB. "By reflinks" is what other hypervisors get. QEMU alone copies into a local file, and has no snapshots to keep.',
     hidden: /^\w+, 256 MiB|: (?:read|sent)$/,
   },
   zfs: {
