@@ -1,5 +1,7 @@
-/** Finds and resizes the drives of a running QEMU (qemu-qmp-ref(7), `query-block` and `block_resize`). */
+/** Finds and resizes the drives of a running guest (qemu-qmp-ref(7), `query-block` and `block_resize`). */
 
+import { parseJson } from '@n3x/core/base/json';
+import { z } from 'zod';
 import { stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
@@ -7,6 +9,7 @@ import { resolveProcessPath } from '../qmp/process-arguments.ts';
 import type { Qmp } from '../qmp/qmp.ts';
 import { endViews } from './disk-views.ts';
 import { withControl } from './guest-pause.ts';
+import { askApi, requestText, withApi } from './http-apis.ts';
 import type { RunningGuest } from './running-guests.ts';
 
 /**
@@ -15,6 +18,12 @@ import type { RunningGuest } from './running-guests.ts';
  */
 const VOLUME_PATH = /\/(v\d+-\d+)(?:@\w+)?\/volume\.img$/;
 const COPY_PATH = /\/\.(v\d+-\d+)(?:@\w+)?\.copy\/volume\.img$/;
+const ANSWER_TIMEOUT_MS = 30_000;
+
+/** The disks in cloud-hypervisor's `vm.info`. One that another process serves has no path. */
+const infoSchema = z.object({
+  config: z.object({ disks: z.array(z.object({ id: z.string(), path: z.string().nullish() })).nullish() }),
+});
 
 /**
  * Extracts the path from QEMU's name for a drive's file. For a drive with options, such as a size, that name is JSON
@@ -83,8 +92,24 @@ export async function findDisk(
   return undefined;
 }
 
+/** Needs cloud-hypervisor 50. */
+async function resizeByHttp({ pid }: RunningGuest, image: string, bytes: number): Promise<void> {
+  await withApi(pid, undefined, async (lines, api) => {
+    const { config } = infoSchema.parse(parseJson(await askApi(lines, api.describe, ANSWER_TIMEOUT_MS)));
+    const target = await stat(image);
+    for (const { id, path } of config.disks ?? []) {
+      const file = path ? await stat(resolveProcessPath(pid, path)).catch(() => undefined) : undefined;
+      if (file?.dev !== target.dev || file.ino !== target.ino) continue;
+      // It sets the length of the file, and would cut one that is longer.
+      const body = JSON.stringify({ id, desired_size: Math.max(bytes, file.size) });
+      await askApi(lines, requestText('PUT /api/v1/vm.resize-disk', body), ANSWER_TIMEOUT_MS);
+    }
+  });
+}
+
 /** Shows the guest the size that its image has now. Guests of other hypervisors see it at their next start. */
 export async function announceSize(guest: RunningGuest, image: string, bytes: number): Promise<void> {
+  if (guest.hypervisor === 'cloud-hypervisor') return await resizeByHttp(guest, image, bytes);
   if (guest.hypervisor !== 'qemu') return;
   await withControl(guest, async (control) => {
     const disk = await findDisk(control, guest, image);

@@ -1,4 +1,4 @@
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import { machine, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +7,7 @@ import t, { type Test } from 'tap';
 import { execPiped } from '../../base/exec.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { eventually, inlineVm, TestHost } from '../vm/test-host.ts';
+import { announceSize } from './guest-disks.ts';
 import { whileFrozen } from './guest-freeze.ts';
 import { whilePaused } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
@@ -90,6 +91,28 @@ for (const [hypervisor, flag, pause, resume] of [
     t.same(seen, [pause, resume], 'the guard resumes, since the pause may have happened');
   });
 }
+
+t.test('cloud-hypervisor learns the size of a grown disk, and never a smaller one', async (t) => {
+  const { guest, directory } = await guestOf(
+    t,
+    'cloud-hypervisor',
+    (at) => ['env', '-C', at, 'sh', '-c', 'read x', at, '--api-socket', 'api'] as [string, ...string[]],
+  );
+  await eventually(async () => (await readFile(`/proc/${guest.pid}/comm`, 'utf8')) === 'sh\n');
+  const image = join(directory, 'volume.img');
+  for (const name of ['store.img', 'volume.img']) await writeFile(join(directory, name), Buffer.alloc(2_048));
+  await symlink(image, join(directory, 'data.img'));
+  const disks = [{ id: '_disk0', path: 'store.img' }, { id: '_disk1' }, { id: '_disk2', path: 'data.img' }];
+  const seen: string[] = [];
+  const server = createServer(async (request, response) => {
+    if (request.method === 'GET') return void response.end(JSON.stringify({ state: 'Running', config: { disks } }));
+    seen.push(`${request.url} ${await text(request)}`);
+    response.writeHead(204).end();
+  }).listen(join(directory, 'api'));
+  t.teardown(() => void server.close());
+  for (const bytes of [2_048, 1_024]) await announceSize(guest, image, bytes);
+  t.same(seen, Array(2).fill('/api/v1/vm.resize-disk {"id":"_disk2","desired_size":2048}'));
+});
 
 t.test('other hypervisors are refused', async (t) => {
   const guest = { name: 'db', pid: 0, hypervisor: 'kvmtool', note: async () => undefined };

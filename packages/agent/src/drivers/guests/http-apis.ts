@@ -17,8 +17,8 @@ export interface HttpApi {
   readonly resume: string;
 }
 
-function requestText(start: string, body = ''): string {
-  const type = body === '' ? '' : `Content-Type: application/json\r\nContent-Length: ${body.length}\r\n`;
+export function requestText(start: string, body = ''): string {
+  const type = body === '' ? '' : `Content-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\n`;
   return `${start} HTTP/1.1\r\nHost: localhost\r\n${type}\r\n${body}`;
 }
 
@@ -72,7 +72,7 @@ export async function isPausedAt(lines: LineSocket, api: HttpApi, timeoutMs: num
 /** Runs `work` with a connection to the API of a process. Undefined if that has none. */
 export async function withApi<T>(
   pid: number,
-  signal: AbortSignal,
+  signal: AbortSignal | undefined,
   work: (lines: LineSocket, api: HttpApi) => Promise<T>,
 ): Promise<T | undefined> {
   for (const api of HTTP_APIS.values()) {
