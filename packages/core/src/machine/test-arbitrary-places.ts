@@ -62,8 +62,23 @@ const endTransfer: Move = ({ db }, which) => ({
 const volume: Move<string> = (lab, which) =>
   pick([...vmVolumes(lab.db), ...lab.state.table('volume').all()], which)?.uid ?? 'v1-0';
 
+const seeSetup: Move = ({ db: { uid, assignment } }, which) => ({
+  type: 'vmSetupSeen',
+  hostId: assignment?.hostId ?? 1,
+  name: 'db',
+  uid,
+  ...(which > 2 && { setup: { attachments: [{ type: 'routed', link: 'vm-db', addresses: [] }], overrides: [] } }),
+});
+
+const lack: Move = ({ db: { uid } }, which) => {
+  const vms = which < 6 ? [] : [{ uid, lacks: [{ why: 'has no bridge', wayOut: 'add one' }] }];
+  return { type: 'hostNeeds', hostId: 1 + (which % 2), unmet: { vms, taps: [] } };
+};
+
 const COMMANDS: readonly Move[] = [
   ...[report, adopt, endTransfer].flatMap((move) => [move, move, move]),
+  seeSetup,
+  lack,
   ({ db }) => (vmVolumes(db).some(({ declared }) => declared) ? { type: 'vmRelease', name: 'db' } : undefined),
   ({ db }) => ({ type: 'vmUpdate', name: 'db', spec: db.spec, rebuild: true }),
   () => ({ type: 'vmRollback', name: 'db' }),
