@@ -106,7 +106,7 @@ async function drill(t: Test): Promise<void> {
   const jobs = await items<JobView>(spare, 'backup job list -A');
   t.same(Object.fromEntries(jobs.map(({ vm, creates }) => [vm, creates?.leftOut?.map(({ rule }) => rule).sort()])), {
     app: undefined,
-    db: ['max-loss', 'pool'],
+    db: ['pool'],
     hello: undefined,
     'shop.pair-0': ['require'],
     'shop.pair-1': ['apart', 'label', 'require'],

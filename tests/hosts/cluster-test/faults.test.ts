@@ -40,8 +40,12 @@ await t.test('a blocked VXLAN port', { timeout: timeoutMs }, async (t) => {
 });
 
 await t.test('a wrong MTU, which on a bridge only the guests notice', { timeout: timeoutMs }, async (t) => {
-  await onN3('ip link set host0 mtu 1400');
-  t.teardown(() => onN3('ip link set host0 mtu 1500'));
+  // As a switch would. Networks follow an MTU that a host's own link has.
+  const rule = 'iifname host0 ip protocol != tcp ip length > 1400 drop';
+  await onN3(
+    `echo 'table bridge block { chain in { type filter hook prerouting priority -300; ${rule}; }; }' | nft -f -`,
+  );
+  t.teardown(() => onN3('nft delete table bridge block'));
   await fails(t, '--host n1 --host n3 --only network', {
     'n1 link': /^to n3: only packets of up to 13\d\d bytes arrive, and VMs send up to 1430/,
     'n3 link': /^to n1: only packets of up to 13\d\d bytes arrive, and VMs send up to 1430/,
