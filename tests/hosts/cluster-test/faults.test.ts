@@ -108,3 +108,13 @@ await t.test('a host that is off', { timeout: timeoutMs }, async (t) => {
 await t.test('after the repairs, nothing stays', { timeout: timeoutMs }, async (t) => {
   await t.resolves(until('the cluster is as before', timeoutMs, async () => (await state()) === before));
 });
+
+await t.test("a lower MTU of a host's own link is no fault of a VXLAN", { timeout: timeoutMs }, async (t) => {
+  await onN3('ip link set host0 mtu 1400');
+  for (const host of lab.hosts)
+    await until(`${host.name} follows the path`, timeoutMs, async () =>
+      /n3-br\d+: .* mtu 1350 /.test(await host.must(['ip', 'link'])),
+    );
+  const { code, stderr, failures } = await test('--host n1 --host n3 --only network --network backend');
+  t.same({ code, failures }, { code: 0, failures: [] }, stderr);
+});

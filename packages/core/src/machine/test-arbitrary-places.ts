@@ -8,6 +8,7 @@ import { pick } from './test-draws.ts';
 
 const IMAGE: DataPlace = { type: 'image', path: 'var.img', mountPoint: '/var', sizeMib: 64, fsType: 'ext4' };
 const SHARE: DataPlace = { type: 'share', path: 'persist', mountPoint: '/persist', isOccupied: true };
+const TAP = { name: 'vm-db', mac: '02:00:00:00:00:01' };
 
 /** The places of builds. Undefined when they are unknown. */
 const BUILDS: readonly (DataPlace[] | undefined)[] = [
@@ -38,7 +39,7 @@ const report: Move = ({ db: { name, uid, assignment, generation, revision, statu
     message: '',
     currentRunner: '/nix/store/runner',
     observedGeneration: generation,
-    evaluated: { vcpu: 1, memoryMib: 512, ...(places && { places }) },
+    evaluated: { vcpu: 1, memoryMib: 512, taps: [TAP], ...(places && { places }) },
   };
   const gate =
     revision && ({ generation: revision.generation, outcome: which < 9 ? 'ready' : 'failed', message: '' } as const);
@@ -67,7 +68,7 @@ const seeSetup: Move = ({ db: { uid, assignment } }, which) => ({
   hostId: assignment?.hostId ?? 1,
   name: 'db',
   uid,
-  ...(which > 2 && { setup: { attachments: [{ type: 'routed', link: 'vm-db', addresses: [] }], overrides: [] } }),
+  ...(which > 2 && { setup: { attachments: [{ type: 'routed', link: TAP.name, addresses: [] }], overrides: [] } }),
 });
 
 const lack: Move = ({ db: { uid } }, which) => {
