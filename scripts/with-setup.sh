@@ -225,6 +225,17 @@ if [ -n "$sshd" ] && ! have sshd && [ ! -x /usr/sbin/sshd ] && [ ! -d "$programs
     dpkg-deb -x openssh-server_*.deb debian && rm openssh-server_*.deb) ||
     fail "apt-get could not download openssh-server: run 'apt-get update' as root, and try again"
 fi
+# The tests that compare bytes also run on the versions of QEMU that NixOS has.
+case " $* " in *' --suite system '* | *newer-qemu*)
+  for one in 10:bookworm-backports 11:trixie-backports; do
+    if [ ! -d "$programs/qemu-${one%:*}" ] && [ "$qemu" = qemu-system-x86_64 ] && [ "$(id -u)" = 0 ] && have apt-get; then
+      say "unpacking Debian's QEMU ${one%:*}"
+      attempt 'Unable to locate package' sh scripts/unpack-qemu.sh "${one#*:}" "$programs/qemu-${one%:*}" ||
+        fail "QEMU from ${one#*:} could not be unpacked; the last words are above"
+    fi
+  done
+  ;;
+esac
 if [ -n "$servers" ] && [ ! -x "$programs/kubernetes/bin/kubectl" ] && have micromamba; then
   say 'installing etcd and Kubernetes from conda-forge'
   attempt 'nothing provides' micromamba create -q -y -p "$programs/kubernetes" --override-channels -c conda-forge \

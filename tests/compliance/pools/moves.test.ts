@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { chmod, chown, mkdtemp, open, readdir, readFile, readlink, rm, statfs, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { exec } from '@n3x/agent/base/exec';
+import { processIdentity } from '@n3x/agent/base/process-identity';
 import { findDisk, isOnCopy } from '@n3x/agent/drivers/guests/guest-disks';
 import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
 import { type DiskGuest, diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
@@ -10,7 +11,6 @@ import { LivePoolCopy } from '@n3x/agent/drivers/storage/pool-moves/live-pool-co
 import { PoolMover } from '@n3x/agent/drivers/storage/pool-moves/pool-mover';
 import { LoopStore } from '@n3x/agent/drivers/storage/pools/blocks/test-loop-store';
 import { LiveCopies } from '@n3x/agent/drivers/storage/snapshots/live-copies';
-import { processIdentity } from '@n3x/agent/drivers/storage/snapshots/volume-view';
 import { writeStamp } from '@n3x/agent/drivers/storage/volumes/stamp';
 import { VolumeStore } from '@n3x/agent/drivers/storage/volumes/volume-store';
 import t, { type Test } from 'tap';

@@ -2,8 +2,8 @@
 import { chmod, chown, mkdtemp, readdir, readFile, rm, stat, statfs, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readProcess } from '@n3x/agent/base/process-identity';
+import { supportsViews } from '@n3x/agent/drivers/guests/disk-bitmaps';
 import { SUCCESSOR_PREFIX, startSuccessor } from '@n3x/agent/drivers/guests/disk-mirrors';
-import { supportsViews } from '@n3x/agent/drivers/guests/disk-views';
 import { announceSize } from '@n3x/agent/drivers/guests/guest-disks';
 import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
 import { diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';

@@ -2,20 +2,18 @@
 import { once } from 'node:events';
 import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { execPiped } from '@n3x/agent/base/exec';
 import { scratch } from '@n3x/agent/base/test-scratch';
 import {
   areJobsReady,
   mirrorWrites,
   removeMirrors,
-  SAFE_START_MAJOR,
   SUCCESSOR_PREFIX,
   type Successor,
   startSuccessor,
 } from '@n3x/agent/drivers/guests/disk-mirrors';
 import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
 import type { RunningGuest } from '@n3x/agent/drivers/guests/running-guests';
-import { diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
+import { diskGuest, holdBack } from '@n3x/agent/drivers/guests/test-disk-guest';
 import { checkJob, UncachedImage } from '@n3x/agent/drivers/storage/copy/job-check';
 import t, { type Test } from 'tap';
 import { until } from '../../e2e/until.ts';
@@ -86,7 +84,7 @@ await t.test('in an older QEMU, a job starts within a pause', async (t) => {
   const note = async () => void jobsAtPause.push(((await guest.ask('query-jobs')) as unknown[]).length);
   await startJob({ ...guest, note }, image, await sparse(`${image}.copy`), 'fine');
   const { qemu } = (await guest.ask('query-version')) as { qemu: { major: number } };
-  t.same(jobsAtPause, qemu.major < SAFE_START_MAJOR ? [0, 1] : []);
+  t.same(jobsAtPause, qemu.major < 9 ? [0, 1] : []);
   t.match(await guest.ask('query-status'), { running: true });
 });
 
@@ -109,14 +107,6 @@ await t.test('a job with a full target waits for its removal', async (t) => {
   await t.rejects(isReady(guest), /could not read or write/, 'also when QEMU has forgotten the cause');
   await survivesRemoval();
 });
-
-/** Lets a thread run only for a moment every 100 ms, as on a busy host. The numbers are those of ptrace(2) on x86-64. */
-const HOLD_BACK = `my $thread = 0 + shift; syscall(101, 0x4206, $thread, 0, 0) == 0 or die "ptrace: $!"; $| = 1;
-  for (;;) {
-    syscall(101, 0x4207, $thread, 0, 0); waitpid($thread, 0x40000000) > 0 or exit; my $status = \${^CHILD_ERROR_NATIVE};
-    print "held\\n"; select(undef, undef, undef, 0.1);
-    syscall(101, 7, $thread, 0, $status >> 16 ? 0 : ($status >> 8) & 255); select(undef, undef, undef, 0.0003);
-  }`;
 
 /** A guest, and the means to start a job into a target that the caller would fill. */
 async function prefilling(t: Test) {
@@ -148,7 +138,7 @@ await t.test('a job that starts paused records each write, although its I/O thre
   });
   const [thread] = (await guest.ask('query-iothreads')) as { 'thread-id': number }[];
   for (let round = 1; round <= 3; round += 1) {
-    const holder = execPiped(['perl', '-e', HOLD_BACK, String(thread?.['thread-id'])]);
+    const holder = holdBack(thread?.['thread-id'], 100);
     const ended = once(holder, 'exit');
     await once(holder.stdout, 'data');
     await start().finally(() => holder.kill('SIGKILL') && ended);

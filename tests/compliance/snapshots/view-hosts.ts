@@ -10,11 +10,11 @@ import { SnapshotDriver } from '@n3x/agent/drivers/storage/snapshots/snapshot-dr
 import { VolumeDriver } from '@n3x/agent/drivers/storage/volume-driver';
 import { VolumeServer } from '@n3x/agent/drivers/storage/volumes/volume-server';
 import type { ObservedSnapshot, SnapshotAction } from '@n3x/core/ports/snapshots';
-import type { VolumeOutcome } from '@n3x/core/ports/volumes';
+import type { VolumeAction, VolumeOutcome } from '@n3x/core/ports/volumes';
 import { volumeOf } from './subject.ts';
 
-const NOBODY = 65_534;
-const UNPRIVILEGED = ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups'];
+export const NOBODY = 65_534;
+export const UNPRIVILEGED = ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups'];
 
 type Take = Extract<SnapshotAction, { type: 'take' }>;
 
@@ -51,7 +51,7 @@ export class ViewHost {
       journal,
       pace: new Pace(0),
       maySendSnapshot: () => undefined,
-      mayServe: () => ({ ok: false, message: 'no volume moves' }),
+      mayServe: (_, { uid }) => ({ ok: true, volume: { ...volumeOf(uid, 1), fsType: 'none' } }),
     });
     this.driver = new SnapshotDriver({
       volumes: store,
@@ -64,6 +64,15 @@ export class ViewHost {
       guests: { hold: (_name, work) => work(guest()) },
       fetch: (action, signal) => this.volumes.fetch(action, signal),
     });
+  }
+
+  /** Performs an action of the volume driver. */
+  async mustOnVolume(action: VolumeAction): Promise<void> {
+    const outcome = await new Promise<VolumeOutcome>((resolve) => {
+      this.#waiting.set(this.#waiting.size, resolve);
+      this.volumes.perform(this.#waiting.size - 1, action);
+    });
+    if (!outcome.ok) throw new Error(`${action.type}: ${outcome.message}`);
   }
 
   act(action: SnapshotAction): Promise<VolumeOutcome> {
@@ -99,7 +108,7 @@ export class ViewHost {
     const [older, image] = await Promise.all(
       [base, snapshot].map((id) => this.volumes.snapshots.partOrView({ snapshot: id, uid })),
     );
-    return image && (await surveyImage(image, older, true)).base?.changes;
+    return image && (await surveyImage(image, { moment: base, image: older }, true)).base?.changes;
   }
 
   async close(): Promise<void> {
@@ -131,7 +140,7 @@ export class ViewHost {
 /** Both hosts, and the guest. */
 export class ViewHosts {
   readonly both;
-  readonly paths: readonly [string, string];
+  paths: readonly [string, string];
   source: ViewHost;
   target: ViewHost;
   guest: DiskGuest | undefined;
@@ -172,7 +181,7 @@ export class ViewHosts {
 
   /** The present content of both volumes. */
   contents(): Promise<Buffer[]> {
-    return Promise.all([0, 1].map((at) => readFile(this.image(at))));
+    return Promise.all(this.both.map((_, at) => readFile(this.image(at))));
   }
 
   async start(): Promise<DiskGuest> {
@@ -183,6 +192,18 @@ export class ViewHosts {
   async stop(): Promise<void> {
     await this.guest?.end();
     this.guest = undefined;
+  }
+
+  /** Moves the volumes of a stopped guest. The target becomes the source. */
+  async move(move: number, base: string | undefined): Promise<void> {
+    for (const volume of this.both) {
+      const from = base === undefined ? {} : { base: { snapshot: base, uid: volume.uid } };
+      await this.target.mustOnVolume({ type: 'copy', volume, move, sourceId: 1, ...from });
+      await this.target.mustOnVolume({ type: 'accept', volume, move });
+      await this.source.mustOnVolume({ type: 'remove', volume });
+    }
+    this.paths = [this.paths[1], this.paths[0]];
+    await this.restartDaemons();
   }
 
   async restartDaemons(): Promise<void> {

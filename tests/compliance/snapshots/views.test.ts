@@ -37,10 +37,6 @@ async function aged(t: Test, type: keyof typeof disks, to: keyof typeof disks = 
   return hosts;
 }
 
-function io(guest: DiskGuest, drive: number, line: string): Promise<unknown> {
-  return guest.ask('human-monitor-command', { 'command-line': `qemu-io vd${drive} "${line}"` });
-}
-
 async function has(host: ViewHost, id: string, contents: readonly Buffer[]): Promise<boolean> {
   for (const [at, content] of contents.entries()) if (!(await host.read(id, `v1-${at}`)).equals(content)) return false;
   return true;
@@ -51,11 +47,11 @@ async function leftIn(guest: DiskGuest): Promise<string[]> {
   const answers = await Promise.all(
     ['query-named-block-nodes', 'query-jobs', 'query-block-exports'].map((one) => guest.ask(one)),
   );
-  return [...new Set(JSON.stringify(answers).match(/n3x-view[\w-]+/g))];
+  return [...new Set(JSON.stringify(answers).match(/n3x-(?:view|slot|mark)[\w-]+/g))];
 }
 
 for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
-  await t.test(`${type}: a view keeps its moment without a pause, and its bitmap outlasts it and n3xd`, async (t) => {
+  await t.test(`${type}: a view keeps its moment without a pause, and its mark outlasts it and n3xd`, async (t) => {
     const hosts = await aged(t, type);
     const guest = await hosts.start();
     const before = await hosts.contents();
@@ -75,7 +71,7 @@ for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
     await hosts.source.must({ type: 'release', id: 's1' });
     t.notHas(await hosts.source.observed('s1'), { isWhole: true });
     await t.rejects(hosts.source.read('s1', 'v1-0'), { message: /the snapshot has ended/ });
-    await io(guest, 0, `discard -q ${MIB} ${MIB}`);
+    await guest.io(0, `discard -q ${MIB} ${MIB}`);
     await hosts.take('s2');
     t.same(await hosts.source.changes('s1', 's2', 'v1-0'), [
       { offset: 3 * BLOCK, length: BLOCK },
@@ -97,7 +93,7 @@ for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
     const clone = pool.clone.bind(pool);
     pool.clone = async (pair) => {
       for (const drive of [0, 1]) await guest.write(drive, 5 * BLOCK, 3 * MIB, 9);
-      await io(guest, 0, `write -q -z -u ${8 * MIB} ${MIB}`);
+      await guest.io(0, `write -q -z -u ${8 * MIB} ${MIB}`);
       await clone(pair);
     };
     await hosts.take('s2', {});
@@ -155,20 +151,15 @@ await t.test('on ext4, the replica of one changed block writes under 1 MiB', asy
   t.ok(await has(hosts.target, 's4', (await hosts.contents()).slice(0, 1)));
 });
 
-await t.test('a lost record leads to a comparison, and a reflink from before a start spares it', async (t) => {
+await t.test('a crash leads to a comparison', async (t) => {
   const hosts = await aged(t, 'xfs');
-  let guest = await hosts.start();
+  const guest = await hosts.start();
   await hosts.round('s1');
   await guest.write(0, 0, BLOCK, 1);
   await hosts.stop();
-  guest = await hosts.start();
+  await hosts.start();
   t.has(await hosts.round('s2', 's1'), { way: 'compared' });
-  await hosts.stop();
-  await hosts.round('s3', 's2');
-  guest = await hosts.start();
-  await guest.write(0, 2 * BLOCK, BLOCK, 2);
-  t.has(await hosts.round('s4', 's3'), { way: 'changes', sentBytes: BLOCK });
-  t.ok(await has(hosts.target, 's4', await hosts.contents()));
+  t.ok(await has(hosts.target, 's2', await hosts.contents()));
 });
 
 await t.test('a host that returns after a failover begins with its old volume', async (t) => {
@@ -232,17 +223,45 @@ await t.test('a view gives way to a growth, and to a pool that loses its reserve
   await rm(filler);
 });
 
-await t.test('a view whose job somebody has ended makes no replica, although it can be read', async (t) => {
-  const hosts = await aged(t, 'ext4', 'xfs');
+await t.test('a trim passes a view, and the view takes no space for holes', async (t) => {
+  const hosts = await ViewHosts.create(t, disks.ext4.path, disks.xfs.path, SIZE / MIB);
   const guest = await hosts.start();
+  await guest.write(0, 0, 8 * MIB, 1);
+  const before = await hosts.contents();
+  const freeMib = async () => {
+    await tool('sync', '-f', hosts.paths[0]);
+    return ((await statfs(hosts.paths[0])).bavail * BLOCK) / MIB;
+  };
+  const atFirst = await freeMib();
   await hosts.take('s1');
-  const jobs = (await guest.ask('query-jobs')) as { id: string }[];
-  await guest.write(0, 0, BLOCK, 1);
-  await hosts.take('s2');
-  for (const { id } of jobs) await guest.ask('job-cancel', { id });
-  t.has(await hosts.target.act(hosts.fetchOf('s1', undefined)), { ok: false });
-  for (const id of ['s1', 's2']) await hosts.source.must({ type: 'drop', id });
-  t.same(await leftIn(guest), []);
+  await guest.io(0, `discard -q 0 ${4 * MIB}`);
+  await guest.io(0, `write -q -z -u ${8 * MIB} ${40 * MIB}`);
+  await guest.io(1, `discard -q 0 ${SIZE}`);
+  t.equal(Math.round(((await stat(hosts.image(0))).blocks * 512) / MIB), 4);
+  t.ok(atFirst - (await freeMib()) < 2, 'the old data takes the place of what was trimmed');
+  t.ok(await has(hosts.source, 's1', before));
+
+  const { view } = (await hosts.source.volumes.snapshots.partOrView({ snapshot: 's1', uid: 'v1-0' })) ?? {};
+  await view?.keepOnly([{ offset: 7 * MIB, length: MIB }]);
+  await guest.write(0, 4 * MIB, 4 * MIB, 2);
+  t.ok((await freeMib()) - atFirst > 1, 'it has freed and not saved what is no longer needed');
+  await view?.confirm();
+  await using reader = await view?.open();
+  const read = async (offset: number) => {
+    const byte = Buffer.alloc(1);
+    await reader?.read([{ offset, length: 1 }], byte);
+    return byte[0];
+  };
+  t.equal(await read(7 * MIB), 1);
+  await t.rejects(read(5 * MIB), { message: /the snapshot has ended/ }, 'it never shows newer data instead');
+});
+
+await t.test('a view has all of a volume whose guest has not learnt of its growth', async (t) => {
+  const hosts = await aged(t, 'ext4', 'xfs');
+  await hosts.start();
+  await truncate(hosts.image(0), SIZE + MIB);
+  await hosts.round('s1');
+  t.ok(await has(hosts.target, 's1', await hosts.contents()));
 });
 
 await t.test('on ext4, the view of a stopped VM is its file, until that changes', async (t) => {
@@ -292,7 +311,7 @@ for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
     let count = 1;
     const change = async (changes: readonly Change[]) => {
       for (const { verb, drive, sector, sectors } of changes)
-        if (hosts.guest) await io(hosts.guest, drive, `${verb} ${sector * 512} ${sectors * 512}`);
+        if (hosts.guest) await hosts.guest.io(drive, `${verb} ${sector * 512} ${sectors * 512}`);
     };
     for (const { before, during, fault } of await fc.sample(ROUND, {
       numRuns: fc.readConfigureGlobal().numRuns === undefined ? 14 : 100,
@@ -327,7 +346,7 @@ await t.test('QEMU survives views that begin and end in any order while writes a
   const hosts = await aged(t, 'ext4', 'xfs');
   const guest = await hosts.start();
   const burst = async () => {
-    for (let at = 0; at < 8; at++) await io(guest, at % 2, `aio_write -q -P 7 ${at * 4 * MIB} ${8 * MIB}`);
+    for (let at = 0; at < 8; at++) await guest.io(at % 2, `aio_write -q -P 7 ${at * 4 * MIB} ${8 * MIB}`);
   };
   for (let round = 0; round < 6; round++) {
     const ids = [`s${2 * round + 1}`, `s${2 * round + 2}`];
@@ -335,7 +354,7 @@ await t.test('QEMU survives views that begin and end in any order while writes a
     for (const id of round % 2 === 0 ? ids : ids.reverse())
       await Promise.all([burst(), hosts.source.must({ type: 'drop', id })]);
   }
-  for (const drive of [0, 1]) await io(guest, drive, 'aio_flush');
+  for (const drive of [0, 1]) await guest.io(drive, 'aio_flush');
   t.same(await leftIn(guest), []);
   t.notMatch(JSON.stringify(await guest.ask('query-blockstats')), /"failed_wr_operations":[1-9]/);
   await hosts.take('s20');

@@ -69,7 +69,7 @@ export async function strike(t: Test, scene: Scene, login: Login, [phase, fault,
   if (phase !== 'disks') await copies('memory');
   if (phase !== 'disks' && phase !== 'memory') {
     // QEMU serves one client here, and the check of the disks needs the socket until now.
-    await withControl({ name: 'db', pid: source, hypervisor: 'qemu' }, async (control) => {
+    await withControl({ name: 'db', pid: source }, async (control) => {
       if (phase === 'switchover') await control.event('STOP', PATIENCE_MS);
       else while ((await control.event('MIGRATION', PATIENCE_MS)).data.status !== 'completed');
     });

@@ -2,7 +2,9 @@
 import { copyFile, readFile, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { scratch } from '@n3x/agent/base/test-scratch';
+import * as bitmaps from '@n3x/agent/drivers/guests/disk-bitmaps';
 import * as views from '@n3x/agent/drivers/guests/disk-views';
+import { findRawDisk } from '@n3x/agent/drivers/guests/guest-disks';
 import { whilePaused, withControl } from '@n3x/agent/drivers/guests/guest-pause';
 import t from 'tap';
 import { until } from '../../e2e/until.ts';
@@ -33,23 +35,25 @@ const machine = await SmallMachine.start(t, timeout, {
 const guest = { name: 'db', pid: machine.pid, hypervisor: 'qemu', note: () => Promise.resolve() };
 await machine.must(`for writer in 1 2 3; do (set -e; ${WRITER}) >/dev/null 2>&1 & done`);
 
-async function newDisk(): Promise<views.DiskView> {
-  const node = await withControl(guest, (control) => views.rawNodeOf(control, image));
-  return { name: views.newViewName(), node: node ?? '', bytes: BYTES };
+async function newDisk(): Promise<bitmaps.NamedDisk> {
+  const node = await withControl(guest, (control) => findRawDisk(control, guest, image));
+  return { name: views.newViewName(), node: node?.node ?? '', bytes: BYTES };
 }
 
-async function begin(): Promise<views.DiskView> {
+async function begin(): Promise<bitmaps.NamedDisk> {
   const view = await newDisk();
   await withControl(guest, async (control) => {
     await views.addFile(control, view, await emptyFile(view.name));
+    await views.formatFile(control, view);
+    await bitmaps.recordWrites(control, [{ ...view, name: `mark-${view.name}` }]);
     await views.startViews(control, [view]);
     await views.exportViews(control, [view]);
   });
   return view;
 }
 
-async function read(view: views.DiskView, into = Buffer.alloc(BYTES), ranges = [{ offset: 0, length: BYTES }]) {
-  await using client = await views.connectToView(guest, view);
+async function read(view: bitmaps.NamedDisk, into = Buffer.alloc(BYTES), ranges = [{ offset: 0, length: BYTES }]) {
+  await using client = await bitmaps.connectToExport(guest, view.name);
   for (const range of ranges) await client.read([range], into.subarray(range.offset));
   return into;
 }
@@ -58,7 +62,7 @@ await t.test('each patched clone is the disk at one moment', { timeout }, async 
   for (let round = 1; round <= ROUNDS / 4; round++) {
     const disk = await newDisk();
     const clone = join(directory, 'clone');
-    await withControl(guest, (control) => views.recordWrites(control, [disk]));
+    await withControl(guest, (control) => bitmaps.recordWrites(control, [disk]));
     await copyFile(image, clone);
     await withControl(guest, (control) => views.addFile(control, disk, clone));
     let moment = Buffer.alloc(0);
@@ -66,18 +70,15 @@ await t.test('each patched clone is the disk at one moment', { timeout }, async 
       if (control !== undefined) await views.startPatches(control, [disk]);
       moment = await readFile(image);
     });
-    await until('it is patched', timeout, () => withControl(guest, (control) => views.arePatched(control, [disk])));
-    await withControl(guest, async (control) => {
-      await views.endViews(control, disk.name);
-      await views.removeBitmaps(control, disk.name);
-    });
+    await until('it is patched', timeout, () => withControl(guest, (control) => views.haveFinished(control, [disk])));
+    await withControl(guest, (control) => views.endViews(control, disk.name));
     t.ok(moment.equals(await readFile(clone)));
   }
 });
 
 await t.test('each replica equals its view', { timeout }, async (t) => {
   const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
-  t.equal(await withControl(guest, views.supportsViews), qemu.major >= 9);
+  t.equal(await withControl(guest, bitmaps.supportsViews), qemu.major >= 9);
   if (qemu.major < 9) return;
   const first = await begin();
   const start = await read(first);
@@ -86,13 +87,13 @@ await t.test('each replica equals its view', { timeout }, async (t) => {
   let changedBytes = 0;
   for (let round = 1; round <= ROUNDS; round++) {
     const view = await begin();
-    const changes = (await views.writtenSince(guest, view, base.name)) ?? [];
+    const changes = (await bitmaps.writtenSince(guest, { ...base, name: `mark-${base.name}` })) ?? [];
     changedBytes += changes.reduce((sum, { length }) => sum + length, 0);
     await read(view, replica, changes);
     if (!replica.equals(await read(view))) t.fail(`the replica of round ${round} differs`);
     await withControl(guest, async (control) => {
       await views.endViews(control, view.name);
-      if (base !== first) await views.removeBitmaps(control, base.name);
+      await bitmaps.endRecords(control, `mark-${base.name}`);
     });
     base = view;
   }

@@ -30,7 +30,7 @@ function emptyView(folder: ReadableFolder): ImageView {
     open: async () => reader,
     confirm: () => folder.confirm(),
     data: none,
-    changes: none,
+    keepOnly: async () => undefined,
   };
 }
 
@@ -52,10 +52,15 @@ async function saveFolders(
 }
 
 /**
- * Returns the image of each volume (part) of a snapshot, with its changes since the snapshot `base` as far as the pools
- * know them.
+ * Returns the image of each volume (part) of a snapshot, with its changes since the snapshot of `parent` as far as they are
+ * known. That snapshot may have been deleted, or be on another host.
  */
-async function imagesOf({ images, signal }: Work, snapshot: Snapshot | undefined, base?: Snapshot): Promise<Image[]> {
+async function imagesOf(
+  { images, signal }: Work,
+  snapshot: Snapshot | undefined,
+  parent?: BackupActionOf<'save'>['parent'],
+): Promise<Image[]> {
+  const { base, baseId: moment } = parent ?? {};
   const found: Image[] = [];
   for (const [position, { uid, name, sizeMib }] of (snapshot?.parts ?? []).entries()) {
     const pooled = await images.partOrView({ snapshot: snapshot?.id ?? '', uid });
@@ -66,8 +71,8 @@ async function imagesOf({ images, signal }: Work, snapshot: Snapshot | undefined
     }
     const basePart = base?.parts[position];
     const isComparable = base !== undefined && basePart?.uid === uid && basePart.sizeMib === sizeMib;
-    const baseImage = isComparable ? await images.partOrView({ snapshot: base.id, uid }) : undefined;
-    const { bytes, data, base: since } = await surveyImage(pooled, baseImage, true, signal);
+    const image = isComparable ? await images.partOrView({ snapshot: base.id, uid }) : undefined;
+    const { bytes, data, base: since } = await surveyImage(pooled, { moment, position, image }, true, signal);
     // Use the changes only if both images have the same size. The sizes in the log do not prove that: a grown volume
     // has its new size there before its image has it.
     const changes = since?.bytes === bytes ? since.changes : undefined;
@@ -95,8 +100,8 @@ export async function save(work: Work, action: BackupActionOf<'save'>): Promise<
     facts,
     stage,
     snapshot: snapshot?.id,
-    parent: parent?.base && { id: parent.id, base: parent.base.id },
-    images: (sinceBase) => imagesOf(work, snapshot, sinceBase ? parent?.base : undefined),
+    parent: parent?.baseId === undefined ? undefined : { id: parent.id, base: parent.baseId },
+    images: (sinceBase) => imagesOf(work, snapshot, sinceBase ? parent : undefined),
     prepare: () => keepReserve(restic),
     finalTags: () => foldersSaved.then(() => (folders.length === 0 ? [] : [`n3x-parts=${key}/${folders.length}`])),
     count: work.count,

@@ -32,6 +32,13 @@ const EXIT_INCOMPLETE = 3;
  */
 const NO_DEVICE_IDS = 'device-id-for-hardlinks';
 
+/**
+ * The snapshots in repositories whose data has proved to be lost. The view of a running guest keeps only what its first
+ * plan needs, so a backup may have to begin again with a new one, and must not build on these then.
+ */
+const lostParents = new Set<string | undefined>();
+const LOST_PARENTS_MAX = 1_024;
+
 const summarySchema = z.object({
   message_type: z.literal('summary'),
   files_unmodified: z.number(),
@@ -222,8 +229,8 @@ export async function upload(request: Upload): Promise<Uploaded> {
   // This also finds out whether the repository can be used at all.
   const step = lastStep(restic, manifest);
   await using plan = await planOf(
-    request.parent,
-    step.then((found) => found?.id),
+    lostParents.has(request.parent?.id) ? undefined : request.parent,
+    step.then((found) => (lostParents.has(found?.id) ? undefined : found?.id)),
   );
   await request.prepare?.();
   const [variables, isMountable] = await Promise.all([
@@ -235,6 +242,8 @@ export async function upload(request: Upload): Promise<Uploaded> {
     return await uploader.upload(plan);
   } catch (error) {
     if (!(error instanceof ParentLost) || plan.parentId === undefined) throw error;
+    if (lostParents.size >= LOST_PARENTS_MAX) lostParents.clear();
+    lostParents.add(request.parent?.id).add((await lastStep(restic, manifest))?.id);
     await using fullPlan = await planOf(undefined, Promise.resolve(undefined));
     return { ...(await uploader.upload(fullPlan)), hasSteps: true };
   }

@@ -25,6 +25,7 @@ import {
   folderNames,
   LIST_FILE,
   LIST_FOLDER,
+  PIECE_BYTES,
   PieceList,
   pieceName,
   startOf,
@@ -88,6 +89,7 @@ class WindowPlan implements Plan {
   /** Takes due windows until a limit is reached, and builds the tree of files for one run of restic. */
   async next({ newBytes, stagedBytes }: RunLimits): Promise<Run> {
     const { due, facts } = this.#planned;
+    await this.#narrowViews();
     const from = this.#nextWindow;
     const listBefore = this.#list;
     const listAfter = listBefore.copy();
@@ -149,6 +151,15 @@ class WindowPlan implements Plan {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const file of this.#planned.files) await file[Symbol.asyncDispose]();
+  }
+
+  /** Lets each view keep only what is still to be read. */
+  async #narrowViews(): Promise<void> {
+    const needed = Map.groupBy(this.#dueWindows(), ([window]) => startOf(window).position);
+    for (const [position, { pooled }] of this.#planned.images.entries()) {
+      const windows = needed.get(position) ?? [];
+      await pooled.view?.keepOnly(windows.map(([window]) => ({ offset: startOf(window).offset, length: PIECE_BYTES })));
+    }
   }
 
   /** Yields the due windows that no run has taken yet. */

@@ -45,6 +45,12 @@ export async function readProcess(pid: number): Promise<ProcessStat | undefined>
   return { state, startTicks };
 }
 
+/** Returns a string that distinguishes a process from all others that have had its pid. Undefined when it has ended. */
+export async function processIdentity(pid: number): Promise<string | undefined> {
+  const found = await readProcess(pid);
+  return found && `${await readBootId()}/${found.startTicks}`;
+}
+
 /** A process as n3xd has recorded it. */
 export interface ExpectedProcess {
   /** The id of the run, which the process has as its mark. */

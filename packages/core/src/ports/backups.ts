@@ -41,7 +41,11 @@ export type BackupAction = { readonly job: string } & (
       /** Templates on this host to store after the VM, unless the target already has them. */
       readonly templates?: readonly Image[];
       /** An earlier backup, and the snapshot from which it was made. Either may be gone. */
-      readonly parent?: { readonly id: string; readonly base: Snapshot | undefined };
+      readonly parent?: {
+        readonly id: string;
+        readonly base: Snapshot | undefined;
+        readonly baseId?: string | undefined;
+      };
     } & CapturedVm)
   /** Send a VM to the job's client. */
   | ({ readonly type: 'export'; readonly target?: undefined } & CapturedVm)

@@ -3,6 +3,7 @@
  * runs it at every boot, and the guest agent runs it after a change. It records on the guest's disk which keys n3x
  * added, so it can tell them from the user's keys, even in a copy of the disk.
  */
+import { shellWord } from '../base/shell.ts';
 import { type KeySettings, setsKeysAtBoot, type WantedKeys, wantedKeys } from '../model/vm/guest-keys.ts';
 
 /** Exit code of the script while cloud-init may still write the keys of its seed. */
@@ -115,7 +116,7 @@ done </etc/passwd
  * seed.
  */
 function quoted(text: string): string {
-  return `'${text.replace(/[^\n -~]/g, '?').replaceAll("'", "'\\''")}'`;
+  return shellWord(text.replace(/[^\n -~]/g, '?'));
 }
 
 /** Returns a subshell that sets the variables for these keys, and then runs `steps`. */

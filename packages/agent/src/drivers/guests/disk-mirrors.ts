@@ -17,7 +17,9 @@ import { assert } from '@n3x/core/base/assert';
 import type { Result } from '../qmp/commands.ts';
 import type { Qmp } from '../qmp/qmp.ts';
 import { unlessRefused } from '../qmp/request.ts';
-import { endRecords, recordWrites } from './disk-views.ts';
+import { hasFlaw } from '../qmp/versions.ts';
+import { endRecords, recordWrites } from './disk-bitmaps.ts';
+import { endViews } from './disk-views.ts';
 import { type Drive, findDisk, noDrive } from './guest-disks.ts';
 import { whilePaused, withControl } from './guest-pause.ts';
 import type { RunningGuest } from './running-guests.ts';
@@ -26,22 +28,14 @@ import type { RunningGuest } from './running-guests.ts';
 export const MIRROR_PREFIX = 'n3x-copy-';
 /** Name prefix of a successor: a target that is to replace the guest's disk. */
 export const SUCCESSOR_PREFIX = 'n3x-disk-';
-/** The first major version of QEMU that does not crash if the guest writes while a job starts. */
-export const SAFE_START_MAJOR = 9;
 /** Maximum time in ms for which a guest stays paused while its jobs start. */
 const START_TIMEOUT_MS = 2_000;
 /** Time in ms for a job to set itself up and to pause. Its I/O thread may be short of processor time. */
 const PAUSE_TIMEOUT_MS = 60_000;
 /** Time in ms for cancelled jobs to end. */
 const END_TIMEOUT_MS = 10_000;
-/**
- * Granularity of the copy in bytes: one sector, so that no write of a guest covers only part of a unit. For zeros
- * written to part of a unit, some versions of QEMU compute a negative length (`do_sync_target_write` in
- * block/mirror.c).
- */
+/** One sector, so that no write of a guest covers only part of a unit. That avoids the flaw `abortsOnShortZeros`. */
 const GRANULARITY = 512;
-/** The major version of QEMU that needs {@link GRANULARITY} for a full copy whose writes go to both files. */
-export const NEEDS_GRANULARITY = 10;
 
 type Job = Result<'query-block-jobs'>[number];
 
@@ -52,11 +46,11 @@ type Job = Result<'query-block-jobs'>[number];
 const COPY_MODES = {
   /** Writes go to both files, so the job catches up with every guest. */
   fine: { sync: 'full', 'copy-mode': 'write-blocking', granularity: GRANULARITY },
-  /** Like `fine`, but with QEMU's default granularity. See {@link NEEDS_GRANULARITY}. */
+  /** Like `fine`, but with QEMU's default granularity. See {@link GRANULARITY}. */
   active: { sync: 'full', 'copy-mode': 'write-blocking' },
   /** Writes go only to the guest's disk, so the job falls behind a guest that writes faster than the job copies. */
   background: { sync: 'full' },
-  /** Like `background`, for a job whose writes may later go to both files. See {@link NEEDS_GRANULARITY}. */
+  /** Like `background`, for a job whose writes may later go to both files. See {@link GRANULARITY}. */
   fineBackground: { sync: 'full', granularity: GRANULARITY },
   /**
    * The caller copies the existing data. The job starts paused, and only records each write until it is resumed.
@@ -186,7 +180,7 @@ async function addSuccessor(control: Qmp, successor: Successor, bytes: number): 
 
 /** Lets the jobs of prefilled targets copy the writes since their start. From QEMU 8.2 on, later writes go to both files. */
 export async function mirrorWrites(control: Qmp): Promise<void> {
-  const canChange = (await control.execute('query-commands')).some(({ name }) => name === 'block-job-change');
+  const canChange = !(await hasFlaw(control, 'fixesCopyMode'));
   for (const { device: id } of await ownJobs(control)) {
     await control.execute('job-resume', { id });
     if (canChange) await control.execute('block-job-change', { id, type: 'mirror', 'copy-mode': 'write-blocking' });
@@ -199,12 +193,13 @@ export async function startSuccessor(
   volume: { readonly name: string; readonly image: string },
   successor: Successor,
 ): Promise<MirrorJob> {
+  await withControl(guest, endViews);
   const disk = await withControl(guest, (control) => findDisk(control, guest, volume.image));
   if (disk === undefined) throw noDrive(guest.name, volume.name);
   await withControl(guest, (control) => addSuccessor(control, successor, disk.bytes));
   const job = { ...disk, id: `${MIRROR_PREFIX}0`, target: successor.node, way: successor.way };
-  const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
-  if (qemu.major >= SAFE_START_MAJOR) await withControl(guest, (control) => startJobs(control, [job]));
+  const mustPause = await withControl(guest, (control) => hasFlaw(control, 'startsMirrorsUnsafely'));
+  if (!mustPause) await withControl(guest, (control) => startJobs(control, [job]));
   else {
     await whilePaused(guest, async (control) => {
       assert(control !== undefined, 'only QEMU has jobs');

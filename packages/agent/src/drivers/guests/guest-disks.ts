@@ -7,6 +7,7 @@ import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { resolveProcessPath } from '../qmp/process-arguments.ts';
 import type { Qmp } from '../qmp/qmp.ts';
+import { isAboveDisk } from './disk-filters.ts';
 import { endViews } from './disk-views.ts';
 import { withControl } from './guest-pause.ts';
 import { askApi, requestText, withApi } from './http-apis.ts';
@@ -25,12 +26,25 @@ const infoSchema = z.object({
   config: z.object({ disks: z.array(z.object({ id: z.string(), path: z.string().nullish() })).nullish() }),
 });
 
+/** The options of a node and of those below it. */
+const nodeSchema = z.object({
+  filename: z.string().optional(),
+  get file() {
+    return nodeSchema.optional();
+  },
+  get backing() {
+    return nodeSchema.nullish();
+  },
+});
+
 /**
- * Extracts the path from QEMU's name for a drive's file. For a drive with options, such as a size, that name is JSON
- * with all of them.
+ * Extracts the path from QEMU's name for a drive's file. For a drive with options, such as a size or a filter, that name
+ * is JSON with all of them.
  */
 export function driveFilePath(file: string): string {
-  return /^json:.*"filename": *"([^"]*)"/.exec(file)?.[1] ?? file;
+  let node = file.startsWith('json:') ? nodeSchema.safeParse(parseJson(file.slice('json:'.length))).data : undefined;
+  while (node !== undefined && node.filename === undefined) node = node.file ?? node.backing ?? undefined;
+  return node?.filename ?? file;
 }
 
 /**
@@ -72,24 +86,48 @@ export function noDrive(vm: string, volume: string): DriverFailure {
   return new DriverFailure('Unsupported', message, false);
 }
 
-/** Finds the drive that uses `image`, and QEMU's name for that file. */
+/** Tells whether QEMU's name for a file stands for `image`. */
+async function matcherOf({ pid }: Pick<RunningGuest, 'pid'>, image: string) {
+  const target = await stat(image);
+  const uid = VOLUME_PATH.exec(image)?.[1];
+  return async (name: string): Promise<boolean> => {
+    // The runner knows the image by a link, whose name may be an earlier name of the volume, or by a second name.
+    const file = await stat(resolveProcessPath(pid, driveFilePath(name))).catch(() => undefined);
+    return (file?.dev === target.dev && file.ino === target.ino) || (uid !== undefined && movedVolume(name) === uid);
+  };
+}
+
+/** Finds the drive that uses `image`. */
 export async function findDisk(
   control: Qmp,
   guest: Pick<RunningGuest, 'pid'>,
   image: string,
-): Promise<(Drive & { readonly file: string; readonly isReadOnly: boolean }) | undefined> {
-  const target = await stat(image);
-  const uid = VOLUME_PATH.exec(image)?.[1];
+): Promise<(Drive & { readonly isReadOnly: boolean }) | undefined> {
+  const isImage = await matcherOf(guest, image);
   for (const { device, inserted } of await control.execute('query-block')) {
-    if (inserted === undefined) continue;
-    // The runner knows the image by a link, whose name may be an earlier name of the volume, or by a second name.
-    const file = await stat(resolveProcessPath(guest.pid, driveFilePath(inserted.file))).catch(() => undefined);
-    const hasMoved = uid !== undefined && movedVolume(inserted.file) === uid;
-    if ((file?.dev !== target.dev || file.ino !== target.ino) && !hasMoved) continue;
-    const { 'node-name': node, ro: isReadOnly } = inserted;
-    return { device, node, isReadOnly, file: inserted.file, bytes: inserted.image['virtual-size'] };
+    if (inserted === undefined || !(await isImage(inserted.file))) continue;
+    return { device, node: inserted['node-name'], isReadOnly: inserted.ro, bytes: inserted.image['virtual-size'] };
   }
   return undefined;
+}
+
+/**
+ * Finds the node below all filters through which a guest writes to `image`. Undefined if the drive is not raw, or
+ * shares its file.
+ */
+export async function findRawDisk(
+  control: Qmp,
+  guest: Pick<RunningGuest, 'pid'>,
+  image: string,
+): Promise<Pick<Drive, 'node' | 'bytes'> | undefined> {
+  const isImage = await matcherOf(guest, image);
+  const found = [];
+  for (const one of await control.execute('query-named-block-nodes', { flat: true })) {
+    const { drv, ro, file, 'node-name': node } = one;
+    if (drv === 'raw' && !ro && !isAboveDisk(node) && (await isImage(file)))
+      found.push({ node, bytes: one.image['virtual-size'] });
+  }
+  return found.length === 1 ? found[0] : undefined;
 }
 
 /** Needs cloud-hypervisor 50. */

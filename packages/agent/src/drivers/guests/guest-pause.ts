@@ -3,10 +3,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError } from '@n3x/core/base/errors';
 import { DriverFailure, FileRefused } from '../../base/failure.ts';
+import { unlessGone } from '../../base/files.ts';
 import type { ProcessSocket } from '../../base/owned-socket.ts';
 import { readProcess } from '../../base/process-identity.ts';
 import { LineSocket } from '../qmp/line-socket.ts';
-import { controlSocket } from '../qmp/process-arguments.ts';
+import { controlSocket, storageDaemonSocket } from '../qmp/process-arguments.ts';
 import { Qmp } from '../qmp/qmp.ts';
 import { commandText } from '../qmp/request.ts';
 import { apiSocket, askApi, HTTP_APIS, type HttpApi, isPausedAt } from './http-apis.ts';
@@ -48,7 +49,7 @@ interface PauseControl<Ready extends Connection = Connection> {
 }
 
 const QEMU: PauseControl<Required<Connection>> = {
-  socket: controlSocket,
+  socket: async (pid) => (await controlSocket(pid)) ?? (await storageDaemonSocket(pid)),
   async greet(lines, greetTimeoutMs) {
     const qmp = await Qmp.greet(lines, ANSWER_TIMEOUT_MS, greetTimeoutMs);
     return {
@@ -99,7 +100,7 @@ function controlOf({ name, hypervisor }: Omit<RunningGuest, 'note'>): PauseContr
 
 /** Connects to a guest's control socket, and retries for up to `CONNECT_TIMEOUT_MS`. Rejects with a `DriverFailure`. */
 async function connect<Ready extends Connection>(
-  guest: Omit<RunningGuest, 'note'>,
+  guest: Pick<RunningGuest, 'name' | 'pid'>,
   control: PauseControl<Ready>,
 ): Promise<Ready> {
   const deadline = performance.now() + CONNECT_TIMEOUT_MS;
@@ -124,12 +125,17 @@ async function connect<Ready extends Connection>(
   }
 }
 
+/** Whether QEMU's block layer has the disks of a guest: in its hypervisor, or in a storage daemon beside that. */
+export async function hasDiskControl({ pid, hypervisor }: Omit<RunningGuest, 'note'>): Promise<boolean> {
+  return hypervisor === 'qemu' || (await unlessGone(storageDaemonSocket(pid))) !== undefined;
+}
+
 /**
- * Runs `work` with a connection to the control socket of a QEMU, and then closes it. QEMU serves no other client
- * meanwhile.
+ * Runs `work` with a connection to the control socket of a guest's QEMU or storage daemon, and then closes it. That
+ * serves no other client meanwhile.
  */
 export async function withControl<T>(
-  guest: Omit<RunningGuest, 'note'>,
+  guest: Pick<RunningGuest, 'name' | 'pid'>,
   work: (control: Qmp) => Promise<T>,
 ): Promise<T> {
   using qmp = (await connect(guest, QEMU)).qmp;

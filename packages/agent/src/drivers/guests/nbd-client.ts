@@ -14,8 +14,8 @@ const REPLY_BYTES_MAX = 4 * 1_048_576;
  * util/hbitmap.c).
  */
 const UNIT_BYTES = 65_536;
-/** The largest range that one block status request asks about. */
-const STATUS_BYTES_MAX = 2 ** 31;
+/** The largest range of one request without data. */
+const REQUEST_BYTES_MAX = 2 ** 30;
 /** Maximum number of ranges in one list. */
 const RANGES_MAX = 1_000_000;
 
@@ -24,7 +24,7 @@ const MAGIC = { option: 'IHAVEOPT', request: 0x25609513, simpleReply: 0x67446698
 const FIXED_NEWSTYLE_WITHOUT_ZEROES = 3;
 const OPTION = { go: 7, structuredReplies: 8, setContext: 10 } as const;
 const OPTION_REPLY = { ack: 1, context: 4, firstError: 2 ** 31 } as const;
-const COMMAND = { read: 0, blockStatus: 7 } as const;
+const COMMAND = { read: 0, trim: 4, blockStatus: 7 } as const;
 const CHUNK = { isLast: 1, blockStatus: 5 } as const;
 
 /** QEMU has answered a read with an error. */
@@ -58,7 +58,7 @@ function encodeRequest(command: number, cookie: number, { offset, length }: Rang
 }
 
 /** Joins ranges that are less than `gap` bytes apart. */
-function joinRanges(ranges: readonly Range[], gap: number): Range[] {
+export function joinRanges(ranges: readonly Range[], gap: number): Range[] {
   const found: Range[] = [];
   for (const range of ranges) append(found, range, gap);
   return found;
@@ -141,6 +141,24 @@ export class NbdClient implements AsyncDisposable {
     });
   }
 
+  /** Tells a view that the whole units in the ranges will not be read. Before 9.1, QEMU aborts on a part of one. */
+  trim(ranges: readonly Range[]): Promise<void> {
+    return this.#runSerially(async () => {
+      for (const range of ranges) {
+        const end = Math.floor((range.offset + range.length) / UNIT_BYTES) * UNIT_BYTES;
+        for (
+          let offset = Math.ceil(range.offset / UNIT_BYTES) * UNIT_BYTES;
+          offset < end;
+          offset += REQUEST_BYTES_MAX
+        ) {
+          const length = Math.min(REQUEST_BYTES_MAX, end - offset);
+          this.#socket.write(encodeRequest(COMMAND.trim, 0, { offset, length }));
+          await this.#readBytes(16);
+        }
+      }
+    });
+  }
+
   /**
    * Returns the dirty ranges among the first `bytes`. Above `RANGES_MAX`, nearby ranges are merged, and then include
    * clean bytes.
@@ -150,7 +168,7 @@ export class NbdClient implements AsyncDisposable {
       let ranges: Range[] = [];
       let gap = 1;
       for (let offset = 0; offset < bytes;) {
-        const extents = await this.#readExtents({ offset, length: Math.min(STATUS_BYTES_MAX, bytes - offset) });
+        const extents = await this.#readExtents({ offset, length: Math.min(REQUEST_BYTES_MAX, bytes - offset) });
         for (let at = 0; at < extents.length && offset < bytes; at += 8) {
           const length = Math.min(extents.readUInt32BE(at), bytes - offset);
           if (length === 0) throw new Error('QEMU has sent an empty extent');

@@ -30,6 +30,8 @@ export interface RunningGuest {
   readonly name: string;
   readonly pid: number;
   readonly hypervisor: string;
+  /** By uid: why a volume that needs a storage daemon has none. */
+  readonly unserved?: Readonly<Record<string, string>> | undefined;
   /**
    * Writes the note `what` if the flag is true, and otherwise removes it. The next n3xd reads the note if this daemon
    * is killed together with its undo guard (the process that would resume or thaw the guest).
@@ -132,7 +134,8 @@ export class RunningGuests implements Guests {
       if (isSet) await layout.writeFile(name, noteFile(what), '');
       else await discard(layout.path(name, noteFile(what)));
     };
-    return { name, pid, hypervisor, note };
+    const { unserved } = hypervisor === 'qemu' ? {} : await readLive(layout, name);
+    return { name, pid, hypervisor, unserved, note };
   }
 }
 

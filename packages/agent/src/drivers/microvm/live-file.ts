@@ -22,6 +22,8 @@ const fileSchema = z.object({
   bootState: bootStateSchema.optional(),
   /** The I/O features that the process was started with. */
   io: vmIoSchema.optional(),
+  /** By uid: why a volume that needs a storage daemon has none. */
+  unserved: z.record(z.string(), z.string()).optional(),
   /**
    * This host's part in a live migration, which `move` identifies by the log index at which it began. Only the daemon
    * that began a transfer can continue it. So an unfinished transfer is recorded as `broken`, for a later daemon.

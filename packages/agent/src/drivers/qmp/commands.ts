@@ -57,6 +57,7 @@ const blockNode = z.object({
   drv: z.string(),
   file: z.string(),
   ro: z.boolean(),
+  image: z.object({ 'virtual-size': z.number() }),
   'dirty-bitmaps': z.array(bitmap).optional(),
 });
 const blockJob = z.object({
@@ -80,8 +81,9 @@ const migration = z.object({
 /** For each command: the type of its arguments (`takes`), and the schema of its result (`returns`). */
 const TABLE = {
   qmp_capabilities: noArguments,
-  'query-version': noArguments.returns(z.object({ qemu: z.object({ major: z.number(), minor: z.number() }) })),
-  'query-commands': noArguments.returns(names),
+  'query-version': noArguments.returns(
+    z.object({ qemu: z.object({ major: z.number(), minor: z.number(), micro: z.number() }) }),
+  ),
   'human-monitor-command': takes<{ 'command-line': string }>().returns(z.string()),
 
   'query-status': noArguments.returns(z.object({ status: z.string().regex(/^[\w-]{1,64}$/), running: z.boolean() })),
@@ -95,13 +97,18 @@ const TABLE = {
   ),
   'qom-list': takes<{ path: string }>().returns(names),
   'qom-get': takes<{ path: string; property: string }>().returns(z.unknown()),
+  'qom-set': takes<{ path: string; property: 'drive'; value: string }>(),
   device_add: takes<Options>(),
   device_del: takes<Id>(),
 
-  'query-block': noArguments.returns(z.array(z.object({ device: z.string(), inserted: medium.optional() }))),
+  'query-block': noArguments.returns(
+    z.array(z.object({ device: z.string(), qdev: z.string().optional(), inserted: medium.optional() })),
+  ),
   'query-named-block-nodes': takes<{ flat: true }>().returns(z.array(blockNode)),
   block_resize: takes<{ device: string; size: number }>(),
   'blockdev-add': takes<{ driver: string; 'node-name': string } & Options>(),
+  'blockdev-create': takes<{ 'job-id': string; options: Options }>(),
+  'blockdev-reopen': takes<{ options: readonly Options[] }>(),
   'blockdev-del': takes<{ 'node-name': string }>(),
   'blockdev-change-medium': takes<Id & { filename: string; format: 'raw'; force: boolean }>(),
   eject: takes<Id & { force: boolean }>(),
@@ -109,6 +116,9 @@ const TABLE = {
   transaction: takes<{ actions: readonly { type: string; data: Options }[] }>(),
   'block-dirty-bitmap-remove': takes<{ node: string; name: string }>(),
 
+  'query-jobs': noArguments.returns(
+    z.array(z.object({ id: z.string(), status: z.string(), error: z.string().optional() })),
+  ),
   'query-block-jobs': noArguments.returns(z.array(blockJob)),
   'blockdev-mirror': takes<Mirror>(),
   'block-job-cancel': takes<{ device: string }>(),

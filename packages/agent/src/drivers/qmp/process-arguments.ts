@@ -1,5 +1,6 @@
 /** Finds the sockets and files of a hypervisor through the arguments of its process. */
 
+import { STORAGE_DAEMON } from '@n3x/core/runner/served-disks';
 import { readFile } from '../../base/disk.ts';
 import type { ProcessSocket } from '../../base/owned-socket.ts';
 
@@ -14,6 +15,12 @@ export async function controlSocket(pid: number): Promise<ProcessSocket | undefi
   const qmp = (await flagValues(pid, '-qmp')).find((value) => value.startsWith('unix:'));
   const path = qmp?.slice('unix:'.length).split(',')[0];
   return path === undefined || path === '' ? undefined : processSocket(pid, path);
+}
+
+/** Returns the QMP socket of the storage daemon that serves disks to a process. Undefined when it has none. */
+export async function storageDaemonSocket(pid: number): Promise<ProcessSocket | undefined> {
+  const isServed = (await readFile(`/proc/${pid}/cmdline`, 'utf8')).includes(`socket=${STORAGE_DAEMON.prefix}`);
+  return isServed ? processSocket(pid, STORAGE_DAEMON.control) : undefined;
 }
 
 /** Resolves the path of a socket from the arguments of a process. The pid tells who must be at its other end. */

@@ -16,7 +16,8 @@ t.test('with QEMU', { timeout: 120_000 }, async (t) => {
   const socket = await controlSocket(guest.pid);
   if (socket === undefined) throw new Error('no control socket');
   using qmp = await Qmp.open(socket, WAIT_MS);
-  const [known, state] = await Promise.all([qmp.execute('query-commands'), qmp.runState()]);
+  const [, state] = await Promise.all([qmp.execute('query-version'), qmp.runState()]);
+  const known = (await guest.ask('query-commands')) as { name: string }[];
   t.equal(state, 'running', 'calls take turns');
   const unknown = Object.keys(COMMANDS).filter((command) => !known.some(({ name }) => name === command));
   t.same(

@@ -168,7 +168,7 @@ t.test('root connects to no socket of another user', async (t) => {
   const pid = await start();
   t.ok(asUser('ln -s ../../private/socket qmp.sock; ln -s ../../private middle'));
   await t.rejects(
-    withControl({ name: 'web', pid, hypervisor: 'qemu' }, async () => undefined),
+    withControl({ name: 'web', pid }, async () => undefined),
     { reason: 'FileRefused', message: /qmp.sock is not a socket/ },
   );
   await t.rejects(Qmp.open(processSocket(pid, 'middle/socket')), REFUSED);

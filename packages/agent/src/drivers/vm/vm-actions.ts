@@ -8,6 +8,7 @@
  */
 
 import { createHash } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { NixSystem } from '@n3x/core/model/names';
 import { emulatedOn } from '@n3x/core/model/placement/emulation';
 import type { Evaluated } from '@n3x/core/model/vm/revision';
@@ -53,6 +54,9 @@ import { unlinkOthers } from './used-volumes.ts';
 
 /** The VM's addresses, in its state directory. For tools that configure a guest that n3x does not configure. */
 export const ADDRESSES = 'addresses.json';
+
+/** Time limit in ms for saving the changes of a guest before its process is killed. */
+const SAVE_MS = 5_000;
 
 /** Everything that actions need. */
 export interface ActionContext extends MachineHost {
@@ -366,8 +370,9 @@ export class VmActions {
     runner: string,
     firings: number,
   ): Promise<void> {
-    const { vm, cdroms = [] } = action;
+    const { vm, incoming, cdroms = [] } = action;
     await (await import('./start-io.ts')).prepareIo(this.#context, vm, runner);
+    await (await import('./start/adapted-start.ts')).adaptStart(this.#declaredHost, vm, runner, incoming !== undefined);
     await attachSecrets(this.#context, vm);
     await attachCopies(this.#context, vm, runner);
     const { layout } = this.#context;
@@ -441,6 +446,7 @@ export class VmActions {
         : { ...marker, again: [] },
     );
     const { frozen, wanted } = this.#context;
+    if (crashed !== undefined) await this.#saveChanges(wanted(uid));
     const frozenBeforeMs = frozen.totalFrozenMs(name);
     const beganMs = performance.now();
     let heldMs = 0;
@@ -468,6 +474,15 @@ export class VmActions {
     await this.#context.devices?.stopped(name);
     await afterStop(this.#declaredHost, name);
     await noteCreatedImages(layout, name);
+  }
+
+  /** Never rejects, and waits only briefly: without its changes, the next backup and replica compare all data. */
+  async #saveChanges(vm: DriverVm | undefined): Promise<void> {
+    const save = async (): Promise<void> => {
+      const guest = vm && (await this.#runningGuest(vm));
+      if (guest) await (await import('./start/adapted-start.ts')).saveChanges(this.#declaredHost, vm, guest.pid);
+    };
+    await Promise.race([save().catch(() => undefined), sleep(SAVE_MS, undefined, { ref: false })]);
   }
 
   async #remove({ name, uid, discard, livesOn }: Extract<DriverAction, { type: 'remove' }>): Promise<void> {

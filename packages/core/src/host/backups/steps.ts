@@ -151,7 +151,7 @@ function backupStep(begun: StartedJob, snapshot: Snapshot | undefined): Step {
   const made = results[0]?.made;
   if (made === undefined) {
     const good = state.vm(manifest.name)?.backups?.good.find(({ target }) => target === job.target);
-    const parent = good && { id: good.id, base: state.table('snapshot').get(good.base) };
+    const parent = good && { id: good.id, base: state.table('snapshot').get(good.base), baseId: good.base };
     const save = { type: 'save', job: job.name, target: targetOf(begun), manifest, snapshot } as const;
     const withState = savesState(state, job);
     const templates = templatesFor(state, job, withState);

@@ -19,6 +19,7 @@ import { unsavedPlaces } from '../../model/volume/vm-data.ts';
 import { holdsFiles, lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { busyProblem } from '../activity/busy.ts';
 import { jobFilling } from '../backup/queue.ts';
+import { inForce } from '../in-force.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -93,7 +94,7 @@ function abilityProblem(state: ClusterState, { place, pool }: VmVolume, runs: bo
 
 /**
  * Why the volume of a running VM cannot get a snapshot for a backup, a clone, an image or a user; undefined when it
- * can. For these purposes a full copy is acceptable, but only QEMU can make one while the guest runs.
+ * can. For these purposes a full copy is acceptable, but only QEMU or its storage daemon can make one while the guest runs.
  */
 export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): string | undefined {
   const host = state.host(volume.place?.hostId);
@@ -104,6 +105,7 @@ export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): 
   const { source } = vm.spec;
   // Only the host knows the hypervisor of a flake.
   if (source.kind !== 'inline' || source.hypervisor === 'qemu' || holdsFiles(volume.fsType)) return undefined;
+  if (source.hypervisor === 'cloud-hypervisor' && inForce(state, 9)) return undefined;
   return `pool ${volume.pool} of ${host?.name} is on ${abilities.backend}, and ${source.hypervisor} cannot copy the volumes of a running VM: stop the VM, or use qemu or ${BETTER_POOL}`;
 }
 

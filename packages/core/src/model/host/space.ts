@@ -2,7 +2,9 @@
  * Detects when a file system that a host needs is short of bytes or inodes, and suggests a remedy. Pools are not
  * covered here: they have their own reserve.
  */
+
 import { z } from 'zod';
+import { shellWord } from '../../base/shell.ts';
 
 const MIB = 1_048_576;
 const GIB = 1024 * MIB;
@@ -96,8 +98,7 @@ export function shortageRemedy(shortage: Pick<Shortage, 'places' | 'path' | 'res
   const { places, path, resource } = shortage;
   if (places.includes('store')) return COLLECT_GARBAGE;
   if (isBootPartition(shortage)) return FREE_BOOT_COMMAND;
-  const quoted = `'${path.replaceAll("'", "'\\''")}'`;
-  return `du -xh${resource === 'inodes' ? ' --inodes' : ''} -d 2 "$(stat -c %m ${quoted})" | sort -h | tail`;
+  return `du -xh${resource === 'inodes' ? ' --inodes' : ''} -d 2 "$(stat -c %m ${shellWord(path)})" | sort -h | tail`;
 }
 
 const PLACE_NAMES: Readonly<Record<SpacePlace, string>> = {

@@ -8,8 +8,8 @@ import { type FileHandle, open } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { hasCode } from '../../../base/files.ts';
 import { pause } from '../../../base/waiting.ts';
+import { recordWrites, supportsViews, writtenSince } from '../../guests/disk-bitmaps.ts';
 import type { MirrorJob } from '../../guests/disk-mirrors.ts';
-import { recordWrites, supportsViews, writtenSince } from '../../guests/disk-views.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import type { ByteRange } from '../pools/pool-driver.ts';
@@ -30,7 +30,7 @@ const WATCH_MS = 1_000;
 
 /** A job that has caught up, and the two sides that it must have made equal. */
 export interface JobCheck {
-  readonly guest: Omit<RunningGuest, 'note'>;
+  readonly guest: Pick<RunningGuest, 'name' | 'pid'>;
   readonly job: Pick<MirrorJob, 'id' | 'node' | 'bytes'>;
   /** Name of the volume, for messages. */
   readonly volume: string;
@@ -115,7 +115,7 @@ export async function checkJob(check: JobCheck, patienceMs = PATIENCE_MS): Promi
   if (!(await withControl(guest, supportsViews))) return;
   const later = { name: `${job.id}-later`, node: job.node, bytes: job.bytes };
   const marked = async (bitmap: string): Promise<readonly ByteRange[]> => {
-    const ranges = await writtenSince(guest, later, bitmap);
+    const ranges = await writtenSince(guest, { ...later, name: bitmap });
     if (ranges === undefined) throw new Error(`somebody has removed the bitmap ${bitmap}`);
     return ranges;
   };

@@ -86,6 +86,8 @@ const SCHEMAS = {
     base: partRefSchema.optional(),
     /** Set if the target will read only the changes since that snapshot, provided that the source knows them. */
     trustsBase: z.literal(true).optional(),
+    /** Set if the target no longer has that snapshot, but the image that the volume has left behind: its identity. */
+    leftImage: z.string().max(100).optional(),
     isFolder: z.literal(true).optional(),
     /** Key for the digests of this stream. */
     key: z.hex().length(2 * BLOCK_DIGEST_BYTES),
@@ -95,8 +97,15 @@ const SCHEMAS = {
     /** Bytes that a full copy takes at most. */
     usedBytes: bytesSchema,
     stamp: stampSchema,
-    /** Present when the source has the base too. `changedBytes` is absent when its pool cannot tell the changes. */
-    base: z.object({ bytes: bytesSchema, changedBytes: bytesSchema.optional() }).optional(),
+    /**
+     * Present when the source knows the base too. `changedBytes` is absent when it cannot tell the changes. With
+     * `isLeftImage`, they are those since `leftImage`.
+     */
+    base: z
+      .object({ bytes: bytesSchema, changedBytes: bytesSchema.optional(), isLeftImage: z.literal(true).optional() })
+      .optional(),
+    /** For a volume that moves: its changes since its marks (../changes/marks.ts). */
+    marks: z.record(z.string().max(200), z.array(bytesSchema)).optional(),
   }),
   folder: z.object({ stamp: stampSchema }),
   rsync: z.object({ what: z.enum(['index', 'files', 'compressed']) }),

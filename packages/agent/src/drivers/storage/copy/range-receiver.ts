@@ -23,6 +23,7 @@ import {
   type Receipt,
   readReceipt,
   removeReceipt,
+  TRUST_MS,
   writeReceipt,
 } from './copy-receipt.ts';
 import { ImageFile } from './image-file.ts';
@@ -74,9 +75,11 @@ export interface Receiving {
   readonly admissions?: KeyedQueue | undefined;
   /**
    * An older state of the image on this host. `ref` names its snapshot. With `isSimilar`, it may have changed since
-   * that snapshot.
+   * that snapshot: it is the image that the volume has left behind, and `leftImage` is its identity.
    */
-  readonly base?: (PooledImage & { readonly ref: PartRef; readonly isSimilar?: true }) | undefined;
+  readonly base?:
+    | (PooledImage & { readonly ref: PartRef; readonly isSimilar?: true; readonly leftImage?: string | undefined })
+    | undefined;
   /**
    * Set for a replica: the time in ms that it may spend on comparing the next slice of the image with the source. Only
    * then may the image become a layer.
@@ -122,7 +125,7 @@ export async function receiveRanges(receiving: Receiving): Promise<Received> {
   const base = receiving.base?.driver === image.driver ? receiving.base : undefined;
   const key = randomBytes(BLOCK_DIGEST_BYTES);
   const trusted = await trustedComparison(base, receiving.trustMs);
-  const opening = { image: wanted, base: base?.ref, key: key.toString('hex') };
+  const opening = { image: wanted, base: base?.ref, leftImage: base?.leftImage, key: key.toString('hex') };
   await link.send(encode('open', { ...opening, ...(trusted && { trustsBase: true }) }));
   const facts = decode('facts', await link.next());
   try {
@@ -150,7 +153,11 @@ export async function receiveRanges(receiving: Receiving): Promise<Received> {
  * base.
  */
 async function trustedComparison(base: Receiving['base'], trustMs: number): Promise<Compared | undefined> {
-  const receipt = base === undefined || base.isSimilar === true ? undefined : await readReceipt(base.directory);
+  if (base === undefined) return undefined;
+  const receipt = base.isSimilar === true ? undefined : await readReceipt(base.directory);
+  // The source's data comes from what this host had itself. A replica begins a new round of slices with that.
+  if (receipt === undefined && trustMs === TRUST_MS.replica)
+    return { atMs: 0, copies: 0, slices: { sinceMs: Date.now(), doneBytes: 0 } };
   return isRecent(receipt, Date.now(), trustMs) ? receipt?.compared : undefined;
 }
 
@@ -291,7 +298,8 @@ class Transfer {
     const { base } = this.#receiving;
     const startedFromBase = this.#receipt.base;
     const sourceBase = this.#facts.base;
-    if (base === undefined || base.isSimilar === true || sourceBase?.changedBytes === undefined) return 0;
+    if (base === undefined || sourceBase?.changedBytes === undefined) return 0;
+    if (base.isSimilar !== sourceBase.isLeftImage) return 0;
     if (startedFromBase?.snapshot !== base.ref.snapshot || startedFromBase.uid !== base.ref.uid) return 0;
     return Math.min(sourceBase.bytes, (await base.driver.size(base.directory))?.bytes ?? 0);
   }

@@ -5,7 +5,7 @@ import type { ByteRange } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { CopyChannel } from './copy-channel.ts';
 import { ImageFile } from './image-file.ts';
-import { surveyImage } from './image-survey.ts';
+import { type Base, surveyImage } from './image-survey.ts';
 import {
   type Block,
   BlocksBuffer,
@@ -28,10 +28,16 @@ export interface Sending {
   readonly image: PooledImage;
   /** What the volume's `stamp.json` says about it. Absent unless the image is a volume. */
   readonly stamp?: ImageFacts['stamp'];
+  readonly marks?: ImageFacts['marks'];
   /** Speed limit for the data that is sent. */
   readonly pace: Pace;
   /** Rejects when the reader may no longer continue. Unless `isLast`, it only checks at intervals. */
   check(isLast: boolean): Promise<void>;
+}
+
+/** What the target starts from. */
+export interface SentBase extends Base {
+  readonly isLeftImage?: true;
 }
 
 /** The information about the image that the target receives. */
@@ -49,7 +55,7 @@ interface ImageOffer {
 export async function sendRanges(
   sending: Sending,
   key: Uint8Array,
-  base: PooledImage | undefined,
+  base: SentBase | undefined,
   trustsBase = false,
 ): Promise<void> {
   const { channel, pace } = sending;
@@ -87,15 +93,16 @@ export async function sendRanges(
 }
 
 async function prepareOffer(
-  { channel, image, stamp }: Sending,
-  base: PooledImage | undefined,
+  { channel, image, stamp, marks }: Sending,
+  base: SentBase | undefined,
   trustsBase: boolean,
 ): Promise<ImageOffer> {
   const { bytes, usedBytes, data, base: found } = await surveyImage(image, base, trustsBase, channel.over);
-  const facts = { imageBytes: bytes, usedBytes: Math.min(usedBytes, bytesIn(data)), stamp };
+  const facts = { imageBytes: bytes, usedBytes: Math.min(usedBytes, bytesIn(data)), stamp, marks };
   if (found === undefined) return { facts, data, changes: [] };
   const changedBytes = found.changes?.reduce((sum, range) => sum + bytesIn(intersect([range], data)), 0);
-  return { facts: { ...facts, base: { bytes: found.bytes, changedBytes } }, data, changes: found.changes ?? [] };
+  const known = { bytes: found.bytes, changedBytes, isLeftImage: base?.isLeftImage };
+  return { facts: { ...facts, base: known }, data, changes: found.changes ?? [] };
 }
 
 /** As much of the image from `offset` on as fits into one answer. */

@@ -10,12 +10,12 @@ import { open, rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, readJsonFile } from '../../../base/files.ts';
 import { replaceLink } from '../../../base/guarded-files.ts';
+import { processIdentity } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
 import {
   areJobsReady,
   type MirrorJob,
   mirrorWrites,
-  NEEDS_GRANULARITY,
   ownJobs,
   removeMirrors,
   SUCCESSOR_PREFIX,
@@ -27,13 +27,13 @@ import { announceSize, findDisk } from '../../guests/guest-disks.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import { imageSupport, whyNoIoUring } from '../../host/io-support.ts';
+import { hasFlaw } from '../../qmp/versions.ts';
 import { COPY_FILE } from '../copy/copy-store.ts';
 import { dropCached } from '../copy/image-file.ts';
 import { checkJob, UncachedImage } from '../copy/job-check.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import { isFirmwareVolume } from '../snapshots/view-choice.ts';
-import { processIdentity } from '../snapshots/volume-view.ts';
 import type { CopyOrder, PoolCopy } from './pool-copy.ts';
 
 /**
@@ -88,7 +88,7 @@ export async function settleSwitch(directory: string): Promise<void> {
   // If the guest has ended, there is nothing to finish: it never ran on an image whose directory still has the name of
   // a copy.
   if (record === undefined || (await processIdentity(record.pid)) !== record.process) return;
-  await withControl({ name: record.vm, pid: record.pid, hypervisor: 'qemu' }, async (control) => {
+  await withControl({ name: record.vm, pid: record.pid }, async (control) => {
     const resumes = record.resumes || (await control.runState()) === 'running';
     await switchDisk(control, 'job-cancel', { ...record, resumes });
   });
@@ -117,10 +117,10 @@ export class LivePoolCopy {
     // With a block device on either side, n3xd copies the existing data itself (`prefilled`). QEMU would read all of a
     // device, and write zeros for every hole, which LVM and ZFS store.
     const hasDevice = ![source, target].every(({ driver }) => driver instanceof DirectoryPool);
-    const { qemu } = await withControl(guest, (control) => control.execute('query-version'));
-    // Between files, QEMU copies, and each write of the guest waits for both files (`active`). One version of QEMU can
+    const mayAbort = await withControl(guest, (control) => hasFlaw(control, 'abortsOnShortZeros'));
+    // Between files, QEMU copies, and each write of the guest waits for both files (`active`). Some versions of QEMU can
     // do that only with a slow, fine granularity, so it first tries without the waiting (`background`).
-    const copyMode = hasDevice ? 'prefilled' : qemu.major === NEEDS_GRANULARITY ? 'background' : 'active';
+    const copyMode = hasDevice ? 'prefilled' : mayAbort ? 'background' : 'active';
     // A firmware volume is not a disk: the guest sees only the first part of its image.
     const isDisk = !isFirmwareVolume(source.stamp);
     const guestDisk = await withControl(guest, (control) => findDisk(control, guest, source.image));

@@ -10,7 +10,7 @@ import type { TreeEntry } from '../../../base/tree.ts';
 
 /** The files that n3x makes in these directories. A new file needs a line here. */
 const OWN_FILES = [
-  /^(?:n3x-host|copy|device|fill|folder|image|layer|mirror|receipt|site|snapshot|stamp|switch|usage|view)\.json$/,
+  /^(?:n3x-host|changes|copy|device|fill|folder|image|layer|mark|mirror|receipt|site|snapshot|stamp|switch|usage|view)\.json$/,
   /^(?:volume\.img|data-map\.json\.gz|index(?:\.\w+)?|shut-out|former-size|write-through|(?:\..+)?\.snapshot\.img)$/,
 ];
 

@@ -29,8 +29,17 @@ export interface ImageView {
   confirm(): Promise<void>;
   /** Returns the ranges that may hold data, as in `PoolDriver`. */
   data(): Promise<readonly ByteRange[]>;
-  /** Returns the ranges that may differ from `base`, as in `PoolDriver`. `base` may be a view that has ended. */
-  changes(base: PooledImage): Promise<readonly ByteRange[] | undefined>;
+  /** Gives up all other ranges, so that the guest's writes to them take no space. Reading one ends the view. */
+  keepOnly(ranges: readonly ByteRange[]): Promise<void>;
+}
+
+/** What the recorded writes to a volume tell about an image of it. */
+export interface ImageHistory {
+  /**
+   * The ranges in which the image may differ from the volume at another moment, such as the id of a snapshot. It also
+   * tells the volume's size then, and its place in that snapshot. Undefined if that is not known.
+   */
+  since(moment: string): Promise<{ changes: readonly ByteRange[]; bytes: number; position: number } | undefined>;
 }
 
 /** The directory of an image, and the driver of its pool. */
@@ -39,6 +48,7 @@ export interface PooledImage {
   readonly driver: PoolDriver;
   /** Set if the data comes from a view. The driver then has no image in the directory. */
   readonly view?: ImageView;
+  readonly history?: ImageHistory | undefined;
   /** Set for a folder, which has no image either. `tree` is its copy in the pool, if it has one. */
   readonly folder?: ReadableFolder & { readonly tree?: string | undefined; readonly isChanging?: boolean };
 }
@@ -48,7 +58,7 @@ export interface SnapshotImages {
   /** One volume of a whole snapshot. Undefined when this host does not have it. */
   part(ref: PartRef): Promise<PooledImage | undefined>;
   /**
-   * Like {@link part}, but may return a view instead. A view that has ended serves only as the base of a later view.
+   * Like {@link part}, but may return a view instead, and adds the history.
    */
   partOrView(ref: PartRef): Promise<PooledImage | undefined>;
   /** The volume behind a view that this host has had. The volume may have changed since. */

@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { assert } from '@n3x/core/base/assert';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import type { PartRef, SnapshotAction } from '@n3x/core/ports/snapshots';
+import { unlessMissing } from '../../../base/files.ts';
 import type { KeyedQueue } from '../../../base/keyed-queue.ts';
+import { identityOfImage } from '../changes/change-log.ts';
 import { CopyLink, type LinkOptions } from '../copy/copy-link.ts';
 import { readReceipt, TRUST_MS } from '../copy/copy-receipt.ts';
 import { receivedSize } from '../copy/image-layer.ts';
@@ -48,7 +50,8 @@ export async function findBase(
   const part = await images.part(ref);
   const { directory, driver, folder } = part ?? (await images.viewedVolume(ref)) ?? {};
   if (directory === undefined || driver === undefined) return undefined;
-  return { directory, driver, ref, ...(folder && { folder }), ...(part === undefined && { isSimilar: true }) };
+  if (part !== undefined) return { directory, driver, ref, ...(folder && { folder }) };
+  return { directory, driver, ref, isSimilar: true, leftImage: await unlessMissing(identityOfImage(directory)) };
 }
 
 /**

@@ -29,6 +29,7 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { type MemberView, readMark } from '../../../base/mark.ts';
+import { TrackedDisk } from '../changes/tracked-disk.ts';
 import { flatten, isLayer, removeLayer } from '../copy/image-layer.ts';
 import { clearInPool } from '../pools/own-files.ts';
 import type { Pool } from '../pools/pool.ts';
@@ -155,12 +156,14 @@ export class SnapshotStore implements SnapshotImages {
 
   async partOrView(ref: PartRef): Promise<PooledImage | undefined> {
     const { places, record } = await this.#find(ref.snapshot);
-    if (!hasViews(record)) return await this.part(ref);
     const part = record?.parts.find(({ uid }) => uid === ref.uid);
-    const image = part && this.#image(places, part);
-    const view = image && (await VolumeView.in(image.directory, image.driver));
-    const folder = image && (await FolderPart.in(image.directory));
-    return image && { ...image, ...(view && { view }), ...(folder && { folder }) };
+    const image = hasViews(record) ? part && this.#image(places, part) : await this.part(ref);
+    if (image === undefined) return undefined;
+    const history = await TrackedDisk.historyIn(image.directory);
+    if (!hasViews(record)) return { ...image, history };
+    const view = await VolumeView.in(image.directory, image.driver);
+    const folder = await FolderPart.in(image.directory);
+    return { ...image, history, ...(view && { view }), ...(folder && { folder }) };
   }
 
   async viewedVolume(ref: PartRef): Promise<PooledImage | undefined> {
@@ -374,6 +377,7 @@ export class SnapshotStore implements SnapshotImages {
     await syncDirectory(path);
     for (const part of await partsIn(path)) {
       await (await VolumeView.in(part, this.#volumes.driver(pool)))?.remove();
+      await TrackedDisk.forgetIn(part);
       await removeLayer(part);
       const folder = await FolderPart.in(part);
       await folder?.free();

@@ -15,6 +15,7 @@ import { FREEZE_LIMIT_MS, whileFrozen } from '../../guests/guest-freeze.ts';
 import { PAUSE_LIMIT_MS, requirePauseSupport, whilePaused, withControl } from '../../guests/guest-pause.ts';
 import type { Guests, RunningGuest } from '../../guests/running-guests.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
+import { TrackedDisk } from '../changes/tracked-disk.ts';
 import type { MirrorData } from '../mirrors/mirror-data.ts';
 import type { ImagePair, PoolDriver } from '../pools/pool-driver.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
@@ -25,8 +26,8 @@ import { FolderCapture, NoFileSystemSnapshot } from './folder-capture.ts';
 import { type LiveCopies, stoppedDuringCopy } from './live-copies.ts';
 import { MirrorSource } from './mirror-source.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
-import { drivesToView, filesToView, isFirmwareVolume } from './view-choice.ts';
-import { type ViewedPart, ViewedVolumes } from './viewed-volumes.ts';
+import { drivesToView, filesToView, isDiskFile, isFirmwareVolume } from './view-choice.ts';
+import { type Drive, type ViewedPart, ViewedVolumes } from './viewed-volumes.ts';
 import { VolumeView, volumeFingerprint } from './volume-view.ts';
 
 const MIB = 1_048_576;
@@ -176,6 +177,7 @@ async function attempt(context: TakeContext, action: TakeAction, copying: Copyin
   const make = (capture: (parts: Parts) => Promise<Moment>) =>
     snapshots.make(id, action.volumes, async (targets) => {
       const parts = partsOf(targets);
+      if (mayStayView) await setMarks(context.volumes.cluster, action, guest, { unmirrored, drives, targets });
       await using captures = new AsyncDisposableStack();
       for (const folder of parts.folders) captures.use(folder);
       const moment = await capture(parts);
@@ -209,6 +211,27 @@ async function attempt(context: TakeContext, action: TakeAction, copying: Copyin
   });
 }
 
+/** Sets the marks by which the next backup or replica finds its changes. One without a mark compares all data. */
+async function setMarks(
+  cluster: string,
+  { id: moment, volumes }: TakeAction,
+  guest: RunningGuest | undefined,
+  found: { unmirrored: readonly FoundVolume[]; drives: readonly Drive[]; targets: readonly PooledImage[] },
+): Promise<void> {
+  for (const [position, { uid }] of volumes.entries()) {
+    const file = found.unmirrored.find((one) => one.uid === uid && isDiskFile(one));
+    const source = file ?? found.drives.find(({ volume }) => volume.uid === uid)?.volume;
+    const part = found.targets[position]?.directory;
+    if (source === undefined || part === undefined) continue;
+    const mark = async (): Promise<void> => {
+      const disk =
+        guest === undefined ? file && TrackedDisk.atRest(file.directory) : await TrackedDisk.of(guest, source);
+      await disk?.mark(part, { cluster, moment, position, bytes: source.bytes });
+    };
+    await mark().catch(() => undefined);
+  }
+}
+
 /** Records a view of a stopped guest's file. */
 async function viewFile({ directory: volume, bytes, usedBytes }: FoundVolume, to: PooledImage): Promise<void> {
   await VolumeView.record(to, { format: 1, volume, bytes, usedBytes, file: await volumeFingerprint(volume) });
@@ -225,7 +248,16 @@ async function whyNoDrive(
   image: string,
 ): Promise<'unplugged' | 'readOnly'> {
   if (guest.hypervisor !== 'qemu') {
-    const message = `${guest.hypervisor} cannot copy the volumes of a running VM: stop ${guest.name} first, or use qemu, or a pool on XFS, btrfs, ZFS or LVM thin`;
+    const { hypervisor, unserved } = guest;
+    const otherwise = `stop ${guest.name} first, or use a pool on XFS, btrfs, ZFS or LVM thin`;
+    const why =
+      unserved?.[uid] === undefined
+        ? `it was started without one: restart ${guest.name} once`
+        : `${unserved[uid]}: ${otherwise}`;
+    const message =
+      hypervisor === 'cloud-hypervisor'
+        ? `the volume ${name} of a running VM needs a storage daemon for this, and ${why}`
+        : `${hypervisor} cannot copy the volumes of a running VM: ${otherwise}`;
     throw new DriverFailure('Unsupported', message, false);
   }
   const disk = await withControl(guest, (control) => findDisk(control, guest, image));
@@ -268,6 +300,7 @@ async function takeWithQemu(
   const moment = await copies.after(guest, async () => {
     for (const folder of folders) await folder.prepare();
     for (const folder of folders) await folder.flush();
+    await views.flush();
     const estimateMs = await flushAndEstimate(atMoment.map(({ from }) => from));
     // Pause for a copy that is not atomic, or if there are several volumes and not all are among the `drives`.
     const mustPause =

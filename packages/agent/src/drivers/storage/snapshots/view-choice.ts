@@ -6,6 +6,7 @@
 import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { holdsFiles } from '@n3x/core/model/volume/volume';
+import { hasDiskControl } from '../../guests/guest-pause.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import { DirectoryPool } from '../pools/directory-pool.ts';
 import type { FoundVolume } from '../volumes/volume-data.ts';
@@ -27,8 +28,12 @@ export function isFirmwareVolume(volume: Pick<HostVolume, 'name' | 'fsType'>): b
 }
 
 /** Whether a volume is a disk of its guest, and a file. */
-function isDiskFile({ driver, stamp }: FoundVolume): boolean {
+export function isDiskFile({ driver, stamp }: FoundVolume): boolean {
   return driver instanceof DirectoryPool && !holdsFiles(stamp.fsType) && !isFirmwareVolume(stamp);
+}
+
+export async function isFragmented({ driver, directory }: FoundVolume): Promise<boolean> {
+  return (await driver.snapshotMs(directory)) > REFLINK_MS_MAX;
 }
 
 /** The disks of a stopped guest that a backup reads in place, because a snapshot would be a full copy. */
@@ -50,14 +55,14 @@ export async function drivesToView(
   { volumes, mirrors }: { readonly volumes: readonly FoundVolume[]; readonly mirrors: readonly MirrorSource[] },
   { mayStayView, fragmented }: { readonly mayStayView: boolean; readonly fragmented: Set<string> },
 ): Promise<Drive[]> {
-  if (guest.hypervisor !== 'qemu') return [];
+  if (!(await hasDiskControl(guest))) return [];
   const slowDrives: DriveSource[] = [];
   for (const mirror of mirrors) if (!isFirmwareVolume(mirror.volume)) slowDrives.push(await deviceSource(mirror));
   for (const volume of volumes.filter(isDiskFile)) {
-    const { uid, driver, directory } = volume;
+    const { uid } = volume;
     if (await isCopied(volume)) {
       slowDrives.push(fileSource(volume, true));
-    } else if (fragmented.has(uid) || (await driver.snapshotMs(directory)) > REFLINK_MS_MAX) {
+    } else if (fragmented.has(uid) || (await isFragmented(volume))) {
       if (fragmented.size >= FRAGMENTED_MAX) fragmented.clear();
       fragmented.add(uid);
       slowDrives.push(fileSource(volume, false));

@@ -9,9 +9,11 @@ import { type FileHandle, link, open, rm } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { isFull } from '../../../base/files.ts';
 import { userOf } from '../../../base/owner.ts';
+import { processIdentity } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
+import { type NamedDisk, nbdServerId, recordWrites, supportsViews } from '../../guests/disk-bitmaps.ts';
 import * as qemu from '../../guests/disk-views.ts';
-import { findDisk } from '../../guests/guest-disks.ts';
+import { findRawDisk } from '../../guests/guest-disks.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
@@ -19,13 +21,13 @@ import { ImageFile } from '../copy/image-file.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import type { DriveSource } from './drive-source.ts';
 import { stoppedDuringCopy } from './live-copies.ts';
-import { processIdentity, VolumeView } from './volume-view.ts';
+import { VolumeView } from './volume-view.ts';
 
 /** Time in ms between two polls of the jobs, or two checks of a clone: initial and maximum. */
 const POLL_MS = { first: 10, longest: 1_000 };
 
 /** A volume, and its names in QEMU. */
-export interface Drive extends qemu.DiskView {
+export interface Drive extends NamedDisk {
   readonly volume: DriveSource;
   /**
    * `view`: it stays a view. `mended`: it gets a view, and then a clone, whose later writes are undone from the view.
@@ -51,13 +53,15 @@ export interface ViewedPart {
 export function drivesOf(guest: RunningGuest, volumes: readonly DriveSource[], mayStayView: boolean): Promise<Drive[]> {
   return withControl(guest, async (control) => {
     const viewWay = mayStayView ? 'view' : 'mended';
-    const way = (await qemu.supportsViews(control)) ? viewWay : 'patched';
+    const way = (await supportsViews(control)) ? viewWay : 'patched';
     const drives: Drive[] = [];
     for (const volume of volumes) {
-      const disk = await findDisk(control, guest, volume.image);
-      // Skip a drive whose guest has not yet learnt of a growth, because its snapshot would be too short.
-      const node = disk?.bytes === volume.bytes ? await qemu.rawNodeOf(control, disk.file) : undefined;
-      if (node !== undefined) drives.push({ volume, node, way, bytes: volume.bytes, name: qemu.newViewName() });
+      const disk = await findRawDisk(control, guest, volume.image);
+      if (disk === undefined) continue;
+      // A guest may not know of a growth yet. Only a file can then tell the rest, and only a view asks it.
+      const isWhole = disk.bytes === volume.bytes;
+      if (isWhole || (disk.bytes < volume.bytes && volume.directory !== undefined && way !== 'patched'))
+        drives.push({ ...disk, volume, way, name: qemu.newViewName() });
     }
     return drives;
   });
@@ -93,10 +97,18 @@ export class ViewedVolumes implements AsyncDisposable {
     await this.#checkLimits();
     for (const part of this.#parts) await this.#record(part);
     if (this.#hasViews) return;
-    await withControl(this.#guest, (control) => qemu.recordWrites(control, this.#drives));
+    await withControl(this.#guest, (control) => recordWrites(control, this.#drives));
     await this.#watched(async (signal) => {
       for (const { from, to } of this.#parts) await from.volume.clone(to, signal);
     });
+  }
+
+  /** Writes out what the host has cached of the drives. The guest would wait for that at the start of a view. */
+  async flush(): Promise<void> {
+    for (const { volume } of this.#hasViews ? this.#drives : []) {
+      await using image = await open(volume.image, 'r');
+      await image.datasync();
+    }
   }
 
   /**
@@ -112,8 +124,7 @@ export class ViewedVolumes implements AsyncDisposable {
       if (!this.#hasViews) await link(await to.driver.open(to.directory), lent);
       try {
         await using file = await open(lent, this.#hasViews ? 'wx' : 'r+', CLOSED_MODE);
-        if (this.#hasViews) await file.truncate(from.bytes);
-        else this.#clones.push(await open(lent, 'r'));
+        if (!this.#hasViews) this.#clones.push(await open(lent, 'r'));
         const { uid } = await file.stat();
         await file.chown((await userOf(this.#guest.pid)).uid, -1);
         await withControl(this.#guest, (control) => qemu.addFile(control, from, lent)).finally(() =>
@@ -122,6 +133,7 @@ export class ViewedVolumes implements AsyncDisposable {
       } finally {
         await rm(lent, { force: true });
       }
+      if (this.#hasViews) await withControl(this.#guest, (control) => qemu.formatFile(control, from));
     }
   }
 
@@ -137,7 +149,7 @@ export class ViewedVolumes implements AsyncDisposable {
     if (!this.#hasViews) return;
     const server = await withControl(this.#guest, async (control) => {
       await qemu.exportViews(control, this.#drives);
-      return await qemu.nbdServerId(this.#guest.pid);
+      return await nbdServerId(this.#guest.pid);
     });
     for (const part of this.#parts) await this.#record(part, server);
   }
@@ -168,7 +180,7 @@ export class ViewedVolumes implements AsyncDisposable {
   }
 
   async #waitForPatches(signal: AbortSignal): Promise<void> {
-    const arePatched = () => withControl(this.#guest, (control) => qemu.arePatched(control, this.#drives));
+    const arePatched = () => withControl(this.#guest, (control) => qemu.haveFinished(control, this.#drives));
     for (let ms = POLL_MS.first; !(await arePatched()); ms *= 2) {
       await pause(Math.min(ms, POLL_MS.longest), signal);
       signal.throwIfAborted();
@@ -212,11 +224,11 @@ export class ViewedVolumes implements AsyncDisposable {
   /** Writes a drive's `view.json`. `server` identifies QEMU's NBD server, once the view is readable. */
   async #record({ from: { volume, name, node, bytes }, to }: ViewedPart, server?: string): Promise<void> {
     const { name: vm, pid } = this.#guest;
-    const inQemu = { vm, pid, process: this.#process, name, node, server };
+    const inQemu = { vm, pid, process: this.#process, name, node, server, ...(bytes < volume.bytes && { bytes }) };
     await VolumeView.record(to, {
       format: 1,
       volume: volume.directory,
-      bytes,
+      bytes: volume.bytes,
       usedBytes: volume.usedBytes,
       qemu: inQemu,
     });

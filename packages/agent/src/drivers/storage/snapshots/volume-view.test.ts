@@ -2,10 +2,11 @@ import { spawn } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
+import { processIdentity } from '../../../base/process-identity.ts';
 import { scratch } from '../../../base/test-scratch.ts';
-import { nbdServerId } from '../../guests/disk-views.ts';
+import { nbdServerId } from '../../guests/disk-bitmaps.ts';
 import { eventually } from '../../vm/test-host.ts';
-import { processIdentity, VolumeView } from './volume-view.ts';
+import { VolumeView } from './volume-view.ts';
 
 t.test('a view whose reads QEMU fails has ended', async (t) => {
   const directory = await scratch(t);

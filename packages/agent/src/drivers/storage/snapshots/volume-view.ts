@@ -13,21 +13,15 @@ import { link, mkdir, rm, rmdir, stat } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, readJsonFile, unlessMissing } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
-import { readBootId, readProcess } from '../../../base/process-identity.ts';
-import {
-  connectToView,
-  endViews,
-  hasViews,
-  nbdServerId,
-  removeBitmaps,
-  writtenSince,
-} from '../../guests/disk-views.ts';
+import { processIdentity } from '../../../base/process-identity.ts';
+import { connectToExport, nbdServerId, writtenSince } from '../../guests/disk-bitmaps.ts';
+import { endViews } from '../../guests/disk-views.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import { ReadRefused } from '../../guests/nbd-client.ts';
 import { ImageFile } from '../copy/image-file.ts';
 import { READ_BYTES } from '../copy/range-frames.ts';
 import { splitIntoReads } from '../copy/range-plan.ts';
-import { intersect, span, union } from '../copy/ranges.ts';
+import { bytesIn, intersect, span, union, without } from '../copy/ranges.ts';
 import { isZero } from '../copy/zeros.ts';
 import { type ByteRange, IMAGE_FILE, type PoolDriver } from '../pools/pool-driver.ts';
 import type { ImageReader, ImageView, PooledImage } from '../pools/snapshot-images.ts';
@@ -45,6 +39,9 @@ const FORMER_FOLDER = 'former';
  */
 const readQueue = new KeyedQueue();
 
+/** What `confirm` reads. */
+const CONFIRMED = span(0, 1);
+
 const qemuSchema = z.object({
   vm: z.string(),
   pid: z.int(),
@@ -54,6 +51,8 @@ const qemuSchema = z.object({
   name: z.string(),
   /** QEMU's node of the disk. */
   node: z.string(),
+  /** The size of that node, if the volume has grown beyond it. */
+  bytes: z.int().optional(),
   /**
    * Identifies QEMU's NBD server, through which the view is read. From `nbdServerId`. Absent while the view is not readable.
    */
@@ -77,12 +76,6 @@ export function readViewRecord(directory: string): Promise<ViewRecord | undefine
   return readJsonFile(join(directory, VIEW_FILE), recordSchema);
 }
 
-/** Returns a string that distinguishes a process from all others that have had its pid. Undefined when it has ended. */
-export async function processIdentity(pid: number): Promise<string | undefined> {
-  const found = await readProcess(pid);
-  return found && `${await readBootId()}/${found.startTicks}`;
-}
-
 /**
  * Returns a fingerprint of a volume. It changes with each write to the image, and with each start of the VM, which
  * replaces `stamp.json`.
@@ -93,7 +86,7 @@ export async function volumeFingerprint(volume: string): Promise<string> {
 }
 
 function guestOf({ vm, pid }: QemuView) {
-  return { name: vm, pid, hypervisor: 'qemu' };
+  return { name: vm, pid };
 }
 
 async function isAlive({ pid, process }: QemuView): Promise<boolean> {
@@ -147,29 +140,39 @@ export class VolumeView implements ImageView {
     const { qemu, bytes } = this.#record;
     // A file is found to have changed only once it is open.
     await using opened = new AsyncDisposableStack();
-    const reader = await this.#whileOpen<ImageReader>(async () => {
-      if (qemu !== undefined) return await connectToView(guestOf(qemu), { ...qemu, bytes });
-      assert(this.#volume !== undefined, 'a view without QEMU is that of a file');
-      return opened.use(await ImageFile.open(this.#volume, 'r'));
+    const viewedBytes = qemu === undefined ? 0 : (qemu.bytes ?? bytes);
+    const { view, file } = await this.#whileOpen(async () => {
+      const view = qemu && opened.use(await connectToExport(guestOf(qemu), qemu.name));
+      if (viewedBytes === bytes) return { view, file: undefined };
+      assert(this.#volume !== undefined, 'what QEMU does not show is in a file');
+      return { view, file: opened.use(await ImageFile.open(this.#volume, 'r')) };
     });
-    opened.move();
+    const read = async (ranges: readonly ByteRange[], into: Uint8Array): Promise<void> => {
+      if (file === undefined || view === undefined) return await (view ?? file)?.read(ranges, into);
+      const viewed = intersect(ranges, span(0, viewedBytes));
+      await view.read(viewed, into);
+      await file.read(without(ranges, viewed), into.subarray(bytesIn(viewed)));
+    };
+    const readers = opened.move();
     return {
-      read: (ranges, into) => readQueue.run(this.#directory, () => this.#whileOpen(() => reader.read(ranges, into))),
-      [Symbol.asyncDispose]: () => reader[Symbol.asyncDispose](),
+      read: (ranges, into) => readQueue.run(this.#directory, () => this.#whileOpen(() => read(ranges, into))),
+      [Symbol.asyncDispose]: () => readers.disposeAsync(),
     };
   }
 
   async confirm(): Promise<void> {
-    const { qemu } = this.#record;
     // If QEMU fails to save old data during a read, that read still succeeds, and only the next one fails. So read once
     // more.
     await using reader = await this.open();
-    await reader.read([{ offset: 0, length: 1 }], Buffer.alloc(1));
+    await reader.read(CONFIRMED, Buffer.alloc(1));
+  }
+
+  async keepOnly(ranges: readonly ByteRange[]): Promise<void> {
+    const { qemu, bytes } = this.#record;
     if (qemu === undefined) return;
-    // If somebody has ended the view's job, reads succeed, but return the data of the view below it.
     await this.#whileOpen(async () => {
-      if (!(await withControl(guestOf(qemu), (control) => hasViews(control, qemu.name))))
-        throw new Error('its job was ended');
+      await using client = await connectToExport(guestOf(qemu), qemu.name);
+      await client.trim(without(span(0, qemu.bytes ?? bytes), union(CONFIRMED, ranges)));
     });
   }
 
@@ -178,21 +181,6 @@ export class VolumeView implements ImageView {
     return this.#whileOpen(
       async () => (await this.#withLaterWrites(await volume?.driver.data(volume.directory))) ?? span(0, this.bytes),
     );
-  }
-
-  changes(base: PooledImage): Promise<readonly ByteRange[] | undefined> {
-    const { qemu, file, bytes } = this.#record;
-    const volume = this.#volume;
-    return this.#whileOpen(async () => {
-      if (!(base.view instanceof VolumeView))
-        return await this.#withLaterWrites(await volume?.driver.changes(base.directory, volume.directory));
-      const { qemu: since, file: before } = base.view.#record;
-      // Two views of a stopped guest are equal if their fingerprints are. Otherwise, without QEMU on both sides, the
-      // changes are unknown.
-      if (qemu === undefined || since === undefined) return file !== undefined && file === before ? [] : undefined;
-      // The result is undefined if the base is from another QEMU process, because this one has no bitmap of that name.
-      return await writtenSince(guestOf(qemu), { ...qemu, bytes }, since.name);
-    });
   }
 
   /** Gives a clone of the volume, which was made after the view of a running guest began, the data of the view. */
@@ -241,29 +229,21 @@ export class VolumeView implements ImageView {
     return undefined;
   }
 
-  /** Ends the view. QEMU keeps recording which blocks have changed since its point in time. */
-  end(): Promise<void> {
-    return this.#inQemu((control, name) => endViews(control, name));
+  /** Ends the view. Its record stays. */
+  async end(): Promise<void> {
+    const { qemu } = this.#record;
+    if (qemu === undefined || !(await isAlive(qemu))) return;
+    await withControl(guestOf(qemu), (control) => endViews(control, qemu.name)).catch(async (error: unknown) => {
+      if (await isAlive(qemu)) throw error;
+    });
   }
 
-  /** Ends the view, and removes its bitmaps and files. */
+  /** Ends the view, and removes its files. */
   async remove(): Promise<void> {
-    await this.#inQemu(async (control, name) => {
-      await endViews(control, name);
-      await removeBitmaps(control, name);
-    });
+    await this.end();
     await rm(join(this.#directory, FORMER_FOLDER, IMAGE_FILE), { force: true });
     await unlessMissing(rmdir(join(this.#directory, FORMER_FOLDER)), 'ENOTEMPTY');
     await rm(join(this.#directory, VIEW_FILE), { force: true });
-  }
-
-  /** Runs `work` in the view's QEMU. Does nothing if the view has none, or if that QEMU has ended. */
-  async #inQemu(work: (control: Parameters<typeof endViews>[0], name: string) => Promise<void>): Promise<void> {
-    const { qemu } = this.#record;
-    if (qemu === undefined || !(await isAlive(qemu))) return;
-    await withControl(guestOf(qemu), (control) => work(control, qemu.name)).catch(async (error: unknown) => {
-      if (await isAlive(qemu)) throw error;
-    });
   }
 
   /**
@@ -273,11 +253,11 @@ export class VolumeView implements ImageView {
   async #withLaterWrites(ranges: readonly ByteRange[] | undefined): Promise<readonly ByteRange[] | undefined> {
     const { qemu, bytes } = this.#record;
     const laterWrites =
-      ranges && (qemu === undefined ? [] : await writtenSince(guestOf(qemu), { ...qemu, bytes }, qemu.name));
+      ranges && (qemu === undefined ? [] : await writtenSince(guestOf(qemu), { ...qemu, bytes: qemu.bytes ?? bytes }));
     return ranges && laterWrites && intersect(span(0, this.bytes), union(ranges, laterWrites));
   }
 
-  /** From 10.1 on, QEMU keeps exporting a view whose old data it has failed to save, and fails all its reads. */
+  /** QEMU keeps exporting a view whose old data it has failed to save, and fails all its reads. */
   async #giveUp(cause: ReadRefused): Promise<DriverFailure> {
     const record = await readViewRecord(this.#directory);
     if (record?.qemu !== undefined) {

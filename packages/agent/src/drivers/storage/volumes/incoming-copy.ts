@@ -21,6 +21,8 @@ export interface IncomingCopy {
    * Otherwise it is empty, and QEMU sends everything.
    */
   readonly isCompared: boolean;
+  /** What it has begun as. */
+  readonly base?: Receiving['base'];
 }
 
 /**
@@ -62,5 +64,5 @@ export async function createIncomingCopy(
     );
   }
   await store.openForRunner(image);
-  return { volume, image, isCompared };
+  return { volume, image, isCompared, ...(usesBase && { base }) };
 }

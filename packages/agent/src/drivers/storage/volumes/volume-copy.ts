@@ -2,12 +2,15 @@
 
 import { join } from 'node:path';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
+import { ChangeLog } from '../changes/change-log.ts';
+import { unpack } from '../changes/marks.ts';
 import { CopyLink, type LinkOptions } from '../copy/copy-link.ts';
 import { TRUST_MS } from '../copy/copy-receipt.ts';
 import { CHUNK_BYTES, type CopyImage } from '../copy/copy-store.ts';
 import { type Received, type Receiving, receiveRanges } from '../copy/range-receiver.ts';
 import { receiveFolder } from '../folders/folder-stream.ts';
 import { TREE } from '../folders/folder-tree.ts';
+import { DirectoryPool } from '../pools/directory-pool.ts';
 import type { VolumeStore } from './volume-store.ts';
 
 /** Everything that a copy needs. */
@@ -74,10 +77,11 @@ function receive({ volume, move, base, onDurable }: CopyOptions, link: CopyLink,
     pool: volume.pool,
     wanted: { uid: volume.uid, move },
     trustMs: TRUST_MS.move,
-    async begin({ stamp, imageBytes }) {
+    async begin({ stamp, imageBytes, marks = {} }) {
       if (stamp === undefined) throw link.broken('it has no stamp');
       if (!image.canContinueFrom({ ...stamp, imageBytes })) await image.clear();
       await image.claim({ ...stamp, imageBytes });
+      if (image.driver instanceof DirectoryPool) await new ChangeLog(image.directory).receive(unpack(marks));
       onDurable();
     },
     async onDurable(bytes) {

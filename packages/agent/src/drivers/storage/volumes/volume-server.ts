@@ -10,6 +10,10 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { Pace } from '../../../base/pace.ts';
+import { identityOfImage } from '../changes/change-log.ts';
+import { packForMessage, withDeparture } from '../changes/marks.ts';
+import { baseOf } from '../changes/sent-base.ts';
+import { TrackedDisk } from '../changes/tracked-disk.ts';
 import { CopyChannel, IDLE_TIMEOUT_MS } from '../copy/copy-channel.ts';
 import { decode, encode, KIND, type LiveLink, MAX_QUESTION_BYTES, type Opening } from '../copy/range-frames.ts';
 import { type Sending, sendRanges } from '../copy/range-sender.ts';
@@ -17,6 +21,7 @@ import { indexTo } from '../folders/folder-index.ts';
 import { sendFolder } from '../folders/folder-stream.ts';
 import { INDEX } from '../folders/folder-tree.ts';
 import { syncFileSystem } from '../folders/tools.ts';
+import { DirectoryPool } from '../pools/directory-pool.ts';
 import type { ReadableFolder } from '../pools/readable-folder.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import { whyFixed } from './fixed-folders.ts';
@@ -34,7 +39,7 @@ const REAUTHORIZE_MS = 2_000;
 
 /** Everything that serving needs. */
 export interface VolumeServerOptions {
-  readonly store: Pick<VolumeStore, 'findAs' | 'isUsedByOthers'>;
+  readonly store: Pick<VolumeStore, 'findAs' | 'isUsedByOthers' | 'cluster'>;
   /** Whether a host may read a volume now. */
   readonly mayServe: (readerId: NodeId, request: VolumeRequest) => ServedVolume;
   readonly snapshots: Pick<SnapshotImages, 'partOrView'>;
@@ -83,6 +88,15 @@ async function readable({ directory, driver, fsType, files: path }: FoundVolume)
     },
   };
   return { directory, driver, folder };
+}
+
+/** The history of a volume that no guest has, and the marks that move with it. */
+async function pastOf({ directory, driver, fsType, bytes }: FoundVolume, cluster: string) {
+  if (fsType === 'folder' || !(driver instanceof DirectoryPool)) return undefined;
+  const disk = TrackedDisk.atRest(directory);
+  const marks = await disk.marks().catch(() => new Map());
+  const departed = withDeparture(marks, cluster, await identityOfImage(directory), bytes);
+  return { history: disk.history(cluster), marks: packForMessage(departed) };
 }
 
 /** Serves the volumes and snapshots of this host. */
@@ -164,11 +178,8 @@ export class VolumeServer {
    * Sends those ranges of a volume, snapshot or image that the reader lacks. `base` names a snapshot that the reader's
    * copy starts from.
    */
-  async #serveRanges(
-    channel: CopyChannel,
-    readerId: NodeId,
-    { image, base, key, trustsBase, isFolder }: Opening,
-  ): Promise<void> {
+  async #serveRanges(channel: CopyChannel, readerId: NodeId, opening: Opening): Promise<void> {
+    const { image, base, key, trustsBase, isFolder } = opening;
     let sending: Sending;
     if ('snapshot' in image || 'imageId' in image) {
       const find = () =>
@@ -191,8 +202,10 @@ export class VolumeServer {
       // A VM that starts here meanwhile may write between two reads, which makes the sent data inconsistent. So the
       // epoch must stay the same.
       const authorize = () => this.#allowedVolume(readerId, image, epoch);
+      const { history, marks } = (await pastOf(found, this.#options.store.cluster)) ?? {};
       sending = {
-        ...this.#sending(channel, await readable(found), authorize),
+        ...this.#sending(channel, { ...(await readable(found)), history }, authorize),
+        marks,
         stamp: { name, sizeMib, fsType, epoch },
       };
     }
@@ -201,7 +214,7 @@ export class VolumeServer {
       throw new Refusal(`it is ${folder ? 'a' : 'no'} folder there`, true);
     if (folder !== undefined) return await sendFolder({ ...sending, folder });
     const baseImage = base && (await this.#options.snapshots.partOrView(base));
-    await sendRanges(sending, Buffer.from(key, 'hex'), baseImage, trustsBase);
+    await sendRanges(sending, Buffer.from(key, 'hex'), await baseOf(opening, sending.image, baseImage), trustsBase);
   }
 
   /**

@@ -33,6 +33,7 @@ import { discard, makeReadOnlyFor, replaceLink, trustedEntry } from '../../../ba
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { type MemberView, readMark } from '../../../base/mark.ts';
 import type { Owner } from '../../../base/owner.ts';
+import { ChangeLog } from '../changes/change-log.ts';
 import { requirePoolSpace } from '../copy/copy-link.ts';
 import { COPY_FILE, CopyImage, readCopy } from '../copy/copy-store.ts';
 import { TREE } from '../folders/folder-tree.ts';
@@ -487,6 +488,11 @@ export class VolumeStore {
     if ((await stat(device)).isBlockDevice()) await this.#options.own(device);
   }
 
+  /** The id of this host's cluster. */
+  get cluster(): string {
+    return this.#options.member?.()?.state.cluster?.id ?? '';
+  }
+
   /** Deletes a directory of a pool with its image, whole or not. */
   async erase(pool: string, directory: string): Promise<void> {
     if (await exists(directory)) await this.driver(pool).remove(directory);
@@ -560,6 +566,7 @@ export class VolumeStore {
         if (isBorrowed) await measureFolder(copyDirectory, pooledPath(copyDirectory, true));
         await writeStamp(copyDirectory, { format: 1, uid, name, sizeMib, fsType, epoch, move, isBorrowed });
         await this.grantToRunners(copyDirectory, fsType);
+        await new ChangeLog(copyDirectory).accept();
         if (await exists(directory)) {
           await this.#giveUpSite(volume);
           await this.#removeLeftovers(volume, ['removed']);

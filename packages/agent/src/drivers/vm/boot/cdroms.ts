@@ -49,7 +49,7 @@ export async function changeCdroms(host: Host, name: string, pid: number, cdroms
     if (isUnchanged(drive)) continue;
     await linkImage(host, name, drive, image);
     const { id, link: filename } = cdromNames(drive);
-    await withControl({ name, pid, hypervisor: 'qemu' }, (control) =>
+    await withControl({ name, pid }, (control) =>
       image === null
         ? control.execute('eject', { id, force: true })
         : control.execute('blockdev-change-medium', { id, filename, format: 'raw', force: true }),

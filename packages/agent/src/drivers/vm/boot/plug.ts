@@ -19,7 +19,7 @@ export async function plugDisks(
   support: readonly VolumeSupport[],
 ): Promise<void> {
   const hasIoThread = (await readFile(`/proc/${pid}/cmdline`, 'utf8')).includes(`\0iothread,id=${IO_THREAD}\0`);
-  await withControl({ name, pid, hypervisor: 'qemu' }, async (control) => {
+  await withControl({ name, pid }, async (control) => {
     const present = await control.execute('qom-list', { path: '/machine/peripheral' });
     for (const volume of volumes) {
       const options = support.flatMap((one) => (one.name === volume.name ? driveOptions(source, one) : []));

@@ -9,7 +9,7 @@ import { CONSOLE_INPUT, CONSOLE_LOG, openInput, takesInput, withConsole } from '
 t.test('the input of a console', async (t) => {
   const directory = await scratch(t);
   t.equal(await openInput(directory), null, 'there is none before the first start');
-  const [program, ...args] = withConsole(directory, '/bin/sh');
+  const [program, ...args] = withConsole(directory, ['/bin/sh']);
   const vm = spawn(program, [...args, '-c', 'echo up; head -c 500000 | wc -c'], { stdio: ['ignore', 'pipe', 'pipe'] });
   await once(vm.stdout, 'data');
   t.same([await takesInput(directory, vm.pid ?? 0), await takesInput(directory, process.pid)], [true, false]);
@@ -35,7 +35,7 @@ t.test('the input of a console', async (t) => {
 });
 
 t.test('the process that keeps the console ends if the VM is killed before it has opened the pipe', async (t) => {
-  const [program, ...args] = withConsole(await scratch(t), '/bin/true');
+  const [program, ...args] = withConsole(await scratch(t), ['/bin/true']);
   const early = args.map((text) => text.replace('exec >"$pipe"', () => 'kill -KILL $$; exec >"$pipe"'));
   const vm = spawn(program, early, { stdio: ['ignore', 'pipe', 'ignore'] });
   // That process has the output open too, so `close` waits for it.

@@ -9,11 +9,12 @@ import type { Writable } from 'node:stream';
 import { promisify } from 'node:util';
 import { lstat, O_PATH, open, readlink, realpath } from '../../../base/disk.ts';
 import { FileRefused } from '../../../base/failure.ts';
-import { unlessGone, unlessMissing } from '../../../base/files.ts';
+import { exists, unlessGone, unlessMissing } from '../../../base/files.ts';
 import { discard, putInPlace, unlessRefused } from '../../../base/guarded-files.ts';
 import { inlineScript, scriptText } from '../../../base/inline-script.ts';
 import { fileSize, readRange } from '../../../base/log-file.ts';
 import { readRunner } from '../../microvm/runner.ts';
+import { START_FILES } from '../../microvm/start-files.ts';
 
 /** Log of a VM's console, in its state directory. The previous file has the suffix `.1`. */
 export const CONSOLE_LOG = 'console.log';
@@ -32,8 +33,8 @@ const START_SCRIPT = inlineScript(new URL('console.sh', import.meta.url));
 const LOG_SCRIPT = scriptText(new URL('console-keep.sh', import.meta.url));
 
 /** The command that starts a VM's program and captures its console. */
-export function withConsole(directory: string, program: string): [string, ...string[]] {
-  return [...START_SCRIPT, join(directory, CONSOLE_OUTPUT), LOG_SCRIPT, program];
+export function withConsole(directory: string, command: readonly string[]): [string, ...string[]] {
+  return [...START_SCRIPT, join(directory, CONSOLE_OUTPUT), LOG_SCRIPT, ...command];
 }
 
 /**
@@ -77,14 +78,19 @@ export async function printsToJournal(pid: number): Promise<boolean> {
 }
 
 /** Whether a process reads the console's input. */
-export function takesInput(directory: string, pid: number): Promise<boolean> {
-  return hasOpen(pid, 0, directory, CONSOLE_INPUT);
+export async function takesInput(directory: string, pid: number): Promise<boolean> {
+  if (await hasOpen(pid, 0, directory, CONSOLE_INPUT)) return true;
+  return (await hasTerminal(directory)) && (await isConsoleKept(directory, pid));
+}
+
+function hasTerminal(directory: string): Promise<boolean> {
+  return exists(join(directory, START_FILES.terminal));
 }
 
 /** The console's input, or null if the VM cannot get any. Rejects like {@link openInputPipe}. */
 export async function openInput(directory: string): Promise<Writable | null> {
   const { hypervisor = '' } = await readRunner(join(directory, 'booted'));
-  if (NEED_TERMINAL.has(hypervisor)) return null;
+  if (NEED_TERMINAL.has(hypervisor) && !(await hasTerminal(directory))) return null;
   const fd = await unlessMissing(openInputPipe(directory, constants.O_NONBLOCK));
   // A socket waits while the pipe is full. A file stream would fail.
   return fd === undefined ? null : new Socket({ fd, readable: false });

@@ -7,25 +7,30 @@ import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { isFull } from '../../../base/files.ts';
 import { Pace } from '../../../base/pace.ts';
 import { pause } from '../../../base/waiting.ts';
+import { supportsViews } from '../../guests/disk-bitmaps.ts';
 import {
   areJobsReady,
   detachMirrors,
   MIRROR_PREFIX,
   type MirrorJob,
-  NEEDS_GRANULARITY,
   ownJobs,
   startJobs,
 } from '../../guests/disk-mirrors.ts';
-import { supportsViews } from '../../guests/disk-views.ts';
 import type { Drive } from '../../guests/guest-disks.ts';
 import { NbdClient } from '../../guests/nbd-client.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
+import { hasFlaw } from '../../qmp/versions.ts';
+import { identityOfImage } from '../../storage/changes/change-log.ts';
+import { type PackedMarks, packForMessage } from '../../storage/changes/marks.ts';
+import { baseOf } from '../../storage/changes/sent-base.ts';
+import { TrackedDisk } from '../../storage/changes/tracked-disk.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { dropCached } from '../../storage/copy/image-file.ts';
 import { checkJob } from '../../storage/copy/job-check.ts';
 import { decode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
 import { sendRanges } from '../../storage/copy/range-sender.ts';
 import { DirectoryPool } from '../../storage/pools/directory-pool.ts';
+import { isDiskFile } from '../../storage/snapshots/view-choice.ts';
 import type { FoundVolume } from '../../storage/volumes/volume-data.ts';
 import { PATIENCE_MS, type Peer } from './peer.ts';
 import { MIB, type Sending } from './sending.ts';
@@ -46,6 +51,8 @@ export class DiskSender {
   readonly #qemu: Qmp;
   readonly #peer: Peer;
   readonly #disks: readonly Disk[];
+  /** The directories of the volumes whose marks have been sent, by uid. */
+  readonly #tracked = new Map<string, string>();
   #isWriteBlocking = false;
 
   constructor(sending: Sending, qemu: Qmp, peer: Peer, drives: readonly (HostVolume & Drive)[]) {
@@ -77,9 +84,8 @@ export class DiskSender {
     for (const disk of basedDisks) await this.#sending.session.within(this.#compare(disk));
     const { checks } = await peer.hear('compared');
     const copies = checks ? await this.#openCopies() : [];
-    // The small granularity costs memory. So only QEMU 10 gets it, which could otherwise crash in write-blocking mode.
-    const { major } = (await qemu.execute('query-version')).qemu;
-    const way = major === NEEDS_GRANULARITY ? 'fineBackground' : 'background';
+    // The small granularity costs memory. So only a QEMU gets it that could otherwise crash in write-blocking mode.
+    const way = (await hasFlaw(qemu, 'abortsOnShortZeros')) ? 'fineBackground' : 'background';
     for (const disk of this.#disks) {
       await (basedDisks.includes(disk) ? qemu.execute('job-resume', { id: disk.id }) : this.#mirror(disk, way));
     }
@@ -89,6 +95,32 @@ export class DiskSender {
     // QEMU finishes the requests to the target before it shows a bitmap, and the guest waits for that.
     peer.patienceMs = PATIENCE_MS.short;
     for (const [disk, copy] of copies) await this.#sending.session.within(this.#check(disk, copy));
+  }
+
+  /**
+   * Returns the changes of each volume so far. The target first begins to record the writes that reach it, and those
+   * are all that come later.
+   */
+  async marks(): Promise<Record<string, PackedMarks>> {
+    this.#peer.say({ word: 'track' });
+    await this.#peer.hear('tracking');
+    const found: Record<string, PackedMarks> = {};
+    for (const disk of this.#disks) {
+      const image = await this.#imageOf(disk);
+      const marks = await this.#sending.session.within(
+        this.#track(image).then((one) => one?.marks().catch(() => undefined)),
+      );
+      if (marks === undefined) continue;
+      found[disk.uid] = packForMessage(marks, this.#disks.length);
+      this.#tracked.set(disk.uid, image.directory);
+    }
+    return found;
+  }
+
+  /** The identities of the images that stay here. The guest must be paused. */
+  async leftImages(): Promise<Record<string, string>> {
+    const found = [...this.#tracked].map(async ([uid, directory]) => [uid, await identityOfImage(directory)] as const);
+    return Object.fromEntries(await Promise.all(found));
   }
 
   /**
@@ -102,6 +134,12 @@ export class DiskSender {
   /** Sends the remaining data and detaches the jobs. The guest must be paused. */
   async finish(): Promise<void> {
     if (this.#disks.length > 0) await detachMirrors(this.#qemu, this.#disks.length);
+  }
+
+  async #track(image: FoundVolume): Promise<TrackedDisk | undefined> {
+    return isDiskFile(image)
+      ? await TrackedDisk.of({ ...this.#sending.order.guest, hypervisor: 'qemu' }, image)
+      : undefined;
   }
 
   #pollDelay(): Promise<void> {
@@ -136,7 +174,7 @@ export class DiskSender {
     const { order, session } = this.#sending;
     const pace = new Pace(order.mibPerSecond);
     await checkJob({
-      guest: { ...order.guest, hypervisor: 'qemu' },
+      guest: order.guest,
       job: disk,
       volume: disk.name,
       source: (await this.#imageOf(disk)).image,
@@ -154,13 +192,19 @@ export class DiskSender {
   /** Sends the ranges of a disk that differ from the target's copy. */
   async #compare(disk: Disk): Promise<void> {
     const sending = this.#sending;
-    const image = await this.#imageOf(disk);
+    const volume = await this.#imageOf(disk);
+    const image = { ...volume, history: (await this.#track(volume))?.history(sending.order.store.cluster) };
     const channel = new CopyChannel(await sending.link(`compare-${disk.uid}`), MAX_QUESTION_BYTES);
-    const { key } = decode('open', (await channel.next()) ?? Buffer.of());
+    const opening = decode('open', (await channel.next()) ?? Buffer.of());
     const pace = new Pace(sending.order.mibPerSecond);
     const check = async (): Promise<void> => sending.tell('disks', pace.passedBytes, disk.bytes);
     if (!(image.driver instanceof DirectoryPool)) await dropCached(await image.driver.open(image.directory));
-    await sendRanges({ channel, image, pace, check }, Buffer.from(key, 'hex'), undefined);
+    await sendRanges(
+      { channel, image, pace, check },
+      Buffer.from(opening.key, 'hex'),
+      await baseOf(opening, image),
+      opening.trustsBase,
+    );
     await channel.close();
   }
 
@@ -199,7 +243,7 @@ export class DiskSender {
   async #blockWrites(): Promise<void> {
     if (this.#isWriteBlocking) return;
     this.#isWriteBlocking = true;
-    if (!(await this.#qemu.execute('query-commands')).some(({ name }) => name === 'block-job-change')) return;
+    if (await hasFlaw(this.#qemu, 'fixesCopyMode')) return;
     this.#peer.patienceMs = PATIENCE_MS.short;
     for (const { id } of this.#disks) {
       await this.#qemu.execute('block-job-change', { id, type: 'mirror', 'copy-mode': 'write-blocking' });

@@ -4,7 +4,9 @@
  *     target   ready      its QEMU waits, with these CPU features and this hash of the guest's Nix store disk
  *     source   compare    QEMU records all writes from now on, so the `based` volumes may be brought up to date
  *     target   compared
- *     source   memory     the disks have caught up and are checked, and the memory follows
+ *     source   track      the disks have caught up and are checked, so the target may record what arrives from now on
+ *     target   tracking
+ *     source   memory     with the earlier changes of the disks. The memory follows
  *     source   letGo      everything is sent, and only the cluster's log can resume the guest on the source
  *
  * Both also send `beat` as a heartbeat, and `failed` when their session ends.
@@ -12,13 +14,14 @@
 
 import type { Duplex } from 'node:stream';
 import { z } from 'zod';
+import { packedMarksSchema } from '../../storage/changes/marks.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { encodeFrame, parse } from '../../storage/copy/copy-frames.ts';
 import { KIND } from '../../storage/copy/range-frames.ts';
 import type { Session } from './session.ts';
 
 const messageSchema = z.object({
-  word: z.enum(['beat', 'failed', 'ready', 'compare', 'compared', 'memory', 'letGo']),
+  word: z.enum(['beat', 'failed', 'ready', 'compare', 'compared', 'track', 'tracking', 'memory', 'letGo']),
   features: z.record(z.string(), z.number()).default({}),
   storeDisk: z.string().default(''),
   /**
@@ -30,6 +33,12 @@ const messageSchema = z.object({
    * Absent from builds before command format 9, whose `compare` may come before QEMU records the writes.
    */
   checks: z.boolean().optional(),
+  /** With `ready`: the target knows the word `track`. */
+  tracks: z.boolean().optional(),
+  /** With `memory`: the changes since the marks of each volume, by its uid. */
+  marks: z.record(z.string(), packedMarksSchema).default({}),
+  /** With `letGo`: the identity of the image that each volume leaves behind. */
+  left: z.record(z.string(), z.string().max(100)).default({}),
   /** With `letGo`: how long the guest has been paused so far. */
   pausedMs: z.number().min(0).max(3_600_000).default(0),
   /** With `failed`: the reason. */
@@ -37,7 +46,7 @@ const messageSchema = z.object({
 });
 type PeerMessage = z.infer<typeof messageSchema>;
 
-const MESSAGE_BYTES_MAX = 16_384;
+const MESSAGE_BYTES_MAX = 1_048_576;
 const BEAT_MS = 250;
 /**
  * Time in ms without a message that ends a move: `short` while the guest may have to wait for the other host, and

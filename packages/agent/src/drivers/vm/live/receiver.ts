@@ -10,10 +10,14 @@ import { open } from '../../../base/disk.ts';
 import { connectOwned } from '../../../base/owned-socket.ts';
 import { pause } from '../../../base/waiting.ts';
 import { processSocket } from '../../qmp/process-arguments.ts';
+import { unpack, withDeparture } from '../../storage/changes/marks.ts';
+import { TrackedDisk } from '../../storage/changes/tracked-disk.ts';
 import { CopyChannel } from '../../storage/copy/copy-channel.ts';
 import { CopyLink, type VolumeSource } from '../../storage/copy/copy-link.ts';
+import { TRUST_MS } from '../../storage/copy/copy-receipt.ts';
 import { decode, encode, MAX_QUESTION_BYTES } from '../../storage/copy/range-frames.ts';
 import { type Received, receiveRanges } from '../../storage/copy/range-receiver.ts';
+import { DirectoryPool } from '../../storage/pools/directory-pool.ts';
 import type { IncomingCopy } from '../../storage/volumes/incoming-copy.ts';
 import { Peer } from './peer.ts';
 import {
@@ -42,6 +46,8 @@ const SYNC_MS = 500;
 /** The order to receive a guest. */
 export interface ReceiveOrder {
   readonly guest: Guest;
+  /** The id of the cluster. */
+  readonly cluster: string;
   readonly source: VolumeSource;
   readonly volumes: readonly Pick<AttachedVolume, 'uid' | 'name' | 'mirror'>[];
   /** One for each volume without a mirror. */
@@ -91,14 +97,18 @@ async function dial(order: ReceiveOrder, session: Session, purpose: string): Pro
 async function compare(
   order: ReceiveOrder,
   session: Session,
-  { volume: { uid, pool }, image }: IncomingCopy,
+  { volume: { uid, pool }, image, base }: IncomingCopy,
 ): Promise<void> {
   const duplex = await dial(order, session, `compare-${uid}`);
   const source = { name: order.source.name, open: () => Promise.resolve(duplex) };
   const wanted = { uid, move: session.transfer.move };
   const beganMs = performance.now();
-  const received = await CopyLink.use(`volume ${uid}`, { source, signal: session.signal }, (link) =>
-    receiveRanges({ link, image, pool, wanted, trustMs: 0, onDurable: () => Promise.resolve() }),
+  // A block may differ from the base only because the guest has just written it.
+  const { baseDiffered: _, ...received } = await CopyLink.use(
+    `volume ${uid}`,
+    { source, signal: session.signal },
+    (link) =>
+      receiveRanges({ link, image, pool, wanted, base, trustMs: TRUST_MS.replica, onDurable: () => Promise.resolve() }),
   );
   order.onCompared(uid, received, beganMs);
 }
@@ -115,6 +125,20 @@ async function keepSynced({ image }: IncomingCopy, session: Session, finalSync: 
     isLast = finalSync.aborted;
     await file.datasync();
   }
+}
+
+/** Begins to record the writes to the copies that are files. Returns those. */
+async function track({ guest, copies }: ReceiveOrder, session: Session): Promise<IncomingCopy[]> {
+  const tracked: IncomingCopy[] = [];
+  for (const copy of copies) {
+    const { driver, directory } = copy.image;
+    const image = await driver.open(directory);
+    const disk = driver instanceof DirectoryPool && (await TrackedDisk.of({ ...guest, hypervisor: 'qemu' }, { image }));
+    if (!disk) continue;
+    await disk.continueFrom(session.arrivalState);
+    tracked.push(copy);
+  }
+  return tracked;
 }
 
 /** Receives a guest. Resolves when all of it is here, and the source has released it. The guest stays paused. */
@@ -152,6 +176,7 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   const storeDisk = await session.within(storeDiskHash(await storeDiskOf(qemu), session.signal));
   peer.say({
     word: 'ready',
+    tracks: true,
     storeDisk,
     features: await cpuFeatures(qemu),
     based: based.map(({ volume }) => volume.uid),
@@ -175,10 +200,23 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
 
   // Once the memory link is connected, a newer QEMU does nothing else until the first bytes arrive. So connect it only
   // after the disks are copied.
-  await peer.hear('memory');
+  let tracked: IncomingCopy[] = [];
+  if ((await Promise.race([peer.hear('track'), peer.hear('memory')])).word === 'track') {
+    tracked = await session.within(track(order, session));
+    peer.say({ word: 'tracking' });
+  }
+  const { marks } = await peer.hear('memory');
   await connectToQemu(memory, MEMORY_SOCKET);
-  const { pausedMs } = await peer.hear('letGo');
+  const { pausedMs, left } = await peer.hear('letGo');
   session.pausedAtMs = performance.now() - pausedMs;
+  for (const { volume } of tracked) {
+    const packed = marks[volume.uid];
+    const identity = left[volume.uid];
+    if (packed === undefined || identity === undefined) continue;
+    session.marks.set(volume.uid, () =>
+      withDeparture(unpack(packed), order.cluster, identity, volume.sizeMib * 1_048_576),
+    );
+  }
   const cancelFinishLimit = session.limit(FINISH_MS, 'its copies did not reach the disk in time');
   await pollMigration(qemu, reaches('completed'), 5);
   await qemu.execute('nbd-server-stop');

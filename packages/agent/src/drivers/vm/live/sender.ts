@@ -112,7 +112,7 @@ export async function send(sending: Sending): Promise<void> {
   const { session, order } = sending;
   // End the guest's views, through which snapshots read its disks. Connecting also waits for the guard process of a
   // snapshot, which holds the control socket until it has resumed the guest.
-  await session.within(withControl({ ...order.guest, hypervisor: 'qemu' }, (control) => endViews(control)));
+  await session.within(withControl(order.guest, endViews));
   const qemu = await openMoveSocket(order.guest, session);
   await requireRunning(qemu);
   const drives = await drivesToCopy(qemu, order.volumes);
@@ -120,7 +120,7 @@ export async function send(sending: Sending): Promise<void> {
   const cancelReadyLimit = session.limit(READY_MS, `${order.to} did not get ready`);
   const peer = new Peer(await sending.link('words'), order.to, session);
   const ownDisk = await session.within(storeDiskHash(await storeDiskOf(qemu), session.signal));
-  const { features, based, storeDisk } = await peer.hear('ready');
+  const { features, based, storeDisk, tracks } = await peer.hear('ready');
   cancelReadyLimit();
   refuseSmallerCpu(await cpuFeatures(qemu), features, order.to);
   if (storeDisk !== ownDisk)
@@ -129,16 +129,19 @@ export async function send(sending: Sending): Promise<void> {
   await disks.copy(based);
 
   peer.patienceMs = PATIENCE_MS.short;
-  peer.say({ word: 'memory' });
+  peer.say({ word: 'memory', marks: tracks === true ? await disks.marks() : {} });
   await sendMemory(sending, qemu, disks);
   session.limit(PAUSE_MS, `the guest was paused for ${PAUSE_MS / 1000} s`);
   await disks.finish();
   await qemu.execute('migrate-continue', { state: 'pre-switchover' });
-  const { downtime: pausedMs = 0 } = await pollMigration(qemu, reaches('completed'), 5);
+  const [{ downtime: pausedMs = 0 }, left] = await Promise.all([
+    pollMigration(qemu, reaches('completed'), 5),
+    session.within(disks.leftImages()),
+  ]);
   if (!order.hasQuorum()) throw new Error('the cluster had no quorum for the hand-over');
   session.signal.throwIfAborted();
   session.tell({ phase: 'letGo', sinceMs: bootMs() });
-  peer.say({ word: 'letGo', pausedMs });
+  peer.say({ word: 'letGo', pausedMs, left });
 }
 
 /**

@@ -26,7 +26,7 @@ export interface SendOrder {
   /** Name of the target. */
   readonly to: string;
   readonly volumes: readonly (HostVolume & Pick<AttachedVolume, 'mirror'>)[];
-  readonly store: Pick<VolumeStore, 'find'>;
+  readonly store: Pick<VolumeStore, 'find' | 'cluster'>;
   /** The speed limit. 0 means no limit. */
   readonly mibPerSecond: number;
   hasQuorum(): boolean;

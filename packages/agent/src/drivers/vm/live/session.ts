@@ -3,6 +3,7 @@
 import { describeError } from '@n3x/core/base/errors';
 import type { Transfer } from '@n3x/core/ports/live';
 import type { Pace } from '../../../base/pace.ts';
+import type { Marks } from '../../storage/changes/marks.ts';
 import type { VolumeSource } from '../../storage/copy/copy-link.ts';
 
 /** What a live migration needs of the cluster. */
@@ -32,6 +33,8 @@ export class Session {
   done: Promise<void> = Promise.resolve();
   /** When the guest stopped on its source, on the clock of `performance.now()`. */
   pausedAtMs: number | undefined;
+  /** For the receiver: gives the marks that each volume has brought along, by its uid. */
+  readonly marks = new Map<string, () => Marks>();
   readonly #ending = new AbortController();
   readonly signal = this.#ending.signal;
   readonly #owned: (() => unknown)[] = [];
@@ -40,6 +43,11 @@ export class Session {
   constructor(move: number, side: Transfer['side'], onChange: () => void) {
     this.transfer = { move, side, phase: 'copying' };
     this.#onChange = onChange;
+  }
+
+  /** The name of the state in which the volumes arrive, in their logs of changes. */
+  get arrivalState(): string {
+    return `move-${this.transfer.move}`;
   }
 
   /** Why it has ended. */

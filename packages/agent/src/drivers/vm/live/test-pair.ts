@@ -145,6 +145,7 @@ export async function startPair(t: Test, options: PairOptions = {}) {
     });
   const incoming = {
     guest: target,
+    cluster: '',
     source: { name: 'n1', open },
     volumes: all,
     copies: [copy],

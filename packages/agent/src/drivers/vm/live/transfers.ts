@@ -20,6 +20,7 @@ import { pause } from '../../../base/waiting.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import { readLive, updateLive } from '../../microvm/live-file.ts';
 import type { Marker } from '../../microvm/marker.ts';
+import { ChangeLog, SAVED_FILE } from '../../storage/changes/change-log.ts';
 import type { LiveLink } from '../../storage/copy/range-frames.ts';
 import { logReceived } from '../../storage/copy/range-receiver.ts';
 import type { VolumeDriver } from '../../storage/volume-driver.ts';
@@ -144,6 +145,7 @@ export class Transfers {
       session.done = receive(
         {
           guest,
+          cluster: volumes.store.cluster,
           volumes: vm.volumes ?? [],
           copies,
           source,
@@ -233,6 +235,8 @@ export class Transfers {
     using qemu = await openMoveSocket(guest);
     const atMs = await resumeMoved(qemu);
     await acceptVolumes();
+    // Without its marks, the next backup and replica compare all data.
+    if (session !== undefined) await this.#keepMarks(action, session).catch(() => undefined);
     await discard(layout.path(name, START_ARGUMENTS));
     await layout.updateMarkerEvenIfFull(name, (marker) => ({
       ...marker,
@@ -241,6 +245,16 @@ export class Transfers {
     await updateLive(layout, name, { transfer: { move, side: 'receiver', phase: 'resumed' } });
     await volumes.observe();
     session?.tell({ phase: 'resumed', pauseMs: pausedAtMs && Math.round(atMs - pausedAtMs) });
+  }
+
+  async #keepMarks({ name, volumes }: Extract<LiveAction, { type: 'resume' }>, session: Session): Promise<void> {
+    const saved = this.#context.layout.path(name, SAVED_FILE);
+    for (const volume of volumes) {
+      const marks = session.marks.get(volume.uid)?.();
+      const found = marks && (await this.#context.volumes.store.find(volume));
+      if (found) await new ChangeLog(found.directory).replace({ state: session.arrivalState, marks, saved });
+    }
+    session.marks.clear();
   }
 
   /**
@@ -252,7 +266,12 @@ export class Transfers {
     if (isMigrationUnderWay((await readLive(layout, vm.name)).transfer)) await this.#kill(vm);
     await this.#endSession(vm.name);
     await stop();
-    await updateLive(layout, vm.name, { bootState: undefined, transfer: undefined, io: undefined });
+    await updateLive(layout, vm.name, {
+      bootState: undefined,
+      transfer: undefined,
+      io: undefined,
+      unserved: undefined,
+    });
   }
 
   /** Aborts all transfers, because the daemon ends. It waits a moment for guests to resume. */

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Room } from '@n3x/core/model/volume/headroom';
 import { lstat, readlink, stat, statfs } from '../../../base/disk.ts';
 import { exists, namesIn, unlessGone, unlessMissing } from '../../../base/files.ts';
+import { findStorageDaemon } from '../../microvm/storage-daemon.ts';
 import { DirectoryPool } from '../../storage/pools/directory-pool.ts';
 import type { PoolDriver } from '../../storage/pools/pool-driver.ts';
 import type { VolumeStore } from '../../storage/volumes/volume-store.ts';
@@ -52,7 +53,8 @@ export async function gaugesOf(
   uids: readonly string[],
   store: Pick<VolumeStore, 'pools' | 'driver'>,
 ): Promise<Gauge[]> {
-  const gauges = (await imagesOf(pid)).map(
+  const daemon = await findStorageDaemon(`/proc/${pid}/cwd`);
+  const gauges = [...(await imagesOf(pid)), ...(daemon === undefined ? [] : await imagesOf(daemon))].map(
     (path): Gauge =>
       () =>
         roomOfImage(path),

@@ -66,7 +66,11 @@ async function resumeAndExamine(pid: number, signal: AbortSignal, onContinued?: 
   // The note file shows that n3x paused the guest for a snapshot. A snapshot holds the control socket during its pause,
   // so this pause is left over from an earlier n3xd, and is about to be undone.
   if (runState === 'paused' && (await isInSnapshot(pid))) return {};
-  const tpm = (await qmp.execute('query-chardev')).find(({ label }) => label === 'swtpm');
+  const devices = await qmp.execute('query-chardev');
+  // Its keeper is saving the changes of its disks, and then ends it (../start/keeper.pl).
+  const keeper = devices.find(({ label }) => label === 'n3x-keeper');
+  if (runState === 'shutdown' && keeper?.filename.startsWith('disconnected:') === false) return {};
+  const tpm = devices.find(({ label }) => label === 'swtpm');
   const problem = tpm?.filename.startsWith('disconnected:') ? TPM_LOST : undefined;
   if (runState === 'running') return { problem };
   const { message } = standstillOf(runState);

@@ -41,6 +41,8 @@ import { FENCE_VARIABLE, type FenceDirectory, type ListedProcess } from '../../f
 import { type ForeignProcess, findForeignProcesses } from '../../microvm/foreign-process.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import { type Marker, type Run, type StartCause, withStart } from '../../microvm/marker.ts';
+import { startCommand } from '../../microvm/start-files.ts';
+import { endStorageDaemon } from '../../microvm/storage-daemon.ts';
 import { startVirtiofs, stopVirtiofs } from '../../microvm/virtiofs.ts';
 import { joinGroup } from '../../network/control-groups.ts';
 import {
@@ -354,7 +356,7 @@ export class DirectSupervisor implements Supervisor {
   ): Promise<{ readonly child: ChildProcess; readonly refusal: string }> {
     const { environment, fence } = this.#options;
     const directory = this.#layout.directory(name);
-    const run = withConsole(directory, join(runner, 'bin/microvm-run'));
+    const run = withConsole(directory, await startCommand(this.#layout, name, join(runner, 'bin/microvm-run')));
     const program: [string, ...string[]] = group === undefined ? run : [...AWAIT_GROUP, basename(group), ...run];
     const mark = fenced ? fence.environment : {};
     const log = join(directory, CONSOLE_LOG);
@@ -433,6 +435,7 @@ export class DirectSupervisor implements Supervisor {
     const claim = await this.#layout.claim(name);
     const endedRun = claim.kind === 'managed' ? claim.marker.run : null;
     if (endedRun === null || endedRun.id !== runId) return;
+    await endStorageDaemon(this.#layout.directory(name));
     if (await exists(join(endedRun.runner, 'bin/virtiofsd-run'))) await stopVirtiofs(runId);
     for (const { down } of HELPERS) {
       if (down === undefined) continue;

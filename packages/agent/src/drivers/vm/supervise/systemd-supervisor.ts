@@ -19,6 +19,7 @@ import { RUNTIME_UNITS } from '../../fence/fence-directory.ts';
 import { isShuttingDown } from '../../host/host-shutdown.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import { type Marker, type Run, type StartCause, withStart } from '../../microvm/marker.ts';
+import { startCommand } from '../../microvm/start-files.ts';
 import {
   beginConsole,
   CONSOLE_LOG,
@@ -374,7 +375,7 @@ export class SystemdSupervisor implements Supervisor {
     try {
       const runner = this.#earlierRunners.get(name);
       const program = `${runner ?? this.#layout.path(name, 'current')}/bin/microvm-run`;
-      const command = withConsole(this.#layout.directory(name), program);
+      const command = withConsole(this.#layout.directory(name), await startCommand(this.#layout, name, program));
       const shutdown = this.#layout.path(name, 'booted/bin/microvm-shutdown');
       // Make systemd wait for a notification only if one will come. While it waits, a shutdown of the host would kill
       // the guest without `ExecStop=`.

@@ -1,0 +1,3 @@
+import { runWith } from './runs.ts';
+
+await runWith(10, 'views');
