@@ -20,6 +20,7 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
   'packages/agent/src/drivers/vm/console/screen.test.ts': ROOT_USER,
   'packages/agent/src/drivers/vm/planted-files.test.ts': ROOT_USER,
   'tests/compliance/folders': ROOT_USER,
+  'tests/compliance/newer-qemu': ['tests/compliance/newer-qemu/programs.ts'],
   'tests/packaging/nixos-module.test.ts': ['tests/packaging/nixpkgs-lib.ts'],
   'tests/hosts': ['tests/hosts/run.ts', 'missing'],
   'tests/hosts/k3s': ['tests/hosts/k3s/programs.ts'],

@@ -79,17 +79,17 @@ t.test('a quiesced copy needs no replay of the journal', async (t) => {
   await isOneMoment(t, 'db', 'snapshots', id);
 });
 
-t.test('a killed n3xd leaves no job, and the next one takes the snapshot', async (t) => {
+t.test('a killed n3xd leaves no view, and the next one takes the snapshot', async (t) => {
   const watch = await Qmp.open({ path: join(host.stateDirectory, 'db/watch.sock'), pid: process.pid }, SLOW_MS);
   t.teardown(() => watch.close());
-  const jobs = async () => JSON.stringify(await watch.execute('query-block-jobs'));
+  const nodes = async () => JSON.stringify(await watch.execute('query-named-block-nodes', { flat: true }));
   let name = '';
   await until('n3xd is caught in a copy', SLOW_MS, async () => {
     name = `${name}x`;
     const asked = ctl(host, `vm snapshot db ${name} --no-wait`);
     while ((await watch.event('JOB_STATUS_CHANGE')).data.status !== 'created');
     await host.kill('SIGSTOP');
-    const isCaught = /"running"|"ready"/.test(await jobs());
+    const isCaught = /"node-name":"n3x-view/.test(await nodes());
     await host.kill(isCaught ? 'SIGKILL' : 'SIGCONT');
     await asked;
     return isCaught;
@@ -97,8 +97,7 @@ t.test('a killed n3xd leaves no job, and the next one takes the snapshot', async
   await host.start();
   await until('the snapshot is taken again', SLOW_MS, async () => (await snapshot(name))?.state === 'ready');
   await isOneMoment(t, 'db', 'snapshots', (await snapshot(name))?.id ?? '');
-  t.equal(await jobs(), '[]');
-  t.notMatch(JSON.stringify(await watch.execute('query-named-block-nodes', { flat: true })), /"node-name":"n3x-view/);
+  t.notMatch(await nodes(), /"node-name":"n3x-/);
 });
 
 t.test('the backup and the export restore, and the guest finds its data', async (t) => {

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
 import { tool } from '../pools/loop-disk.ts';
+import { qemuDirectory } from './programs.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 /** The tests that compare bytes. Those with `true` get an I/O thread that is held back, and `mirror-jobs` has its own. */
@@ -25,7 +26,7 @@ export async function runWith(major: number, part: keyof typeof FILES): Promise<
   // Guests run as another user, who may not enter the clone.
   const directory = await mkdtemp(join(tmpdir(), 'n3x-qemu-'));
   await chmod(directory, 0o755);
-  await tool('mount', '--bind', join(ROOT, `node_modules/.n3x-programs/qemu-${major}`), directory);
+  await tool('mount', '--bind', qemuDirectory(major), directory);
   t.teardown(() => tool('umount', directory).then(() => rmdir(directory)));
   const version = await tool(join(directory, 'bin/qemu-system-x86_64'), '--version');
   t.match(version, new RegExp(`version ${major}\\.`));

@@ -7,6 +7,7 @@ import { processIdentity } from '@n3x/agent/base/process-identity';
 import { findDisk, isOnCopy } from '@n3x/agent/drivers/guests/guest-disks';
 import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
 import { type DiskGuest, diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
+import { findStorageDaemon } from '@n3x/agent/drivers/microvm/storage-daemon';
 import { LivePoolCopy } from '@n3x/agent/drivers/storage/pool-moves/live-pool-copy';
 import { PoolMover } from '@n3x/agent/drivers/storage/pool-moves/pool-mover';
 import { LoopStore } from '@n3x/agent/drivers/storage/pools/blocks/test-loop-store';
@@ -15,6 +16,7 @@ import { writeStamp } from '@n3x/agent/drivers/storage/volumes/stamp';
 import { VolumeStore } from '@n3x/agent/drivers/storage/volumes/volume-store';
 import t, { type Test } from 'tap';
 import { until } from '../../e2e/until.ts';
+import { keptGuest } from '../snapshots/kept-guests.ts';
 import { loopDisk, tool } from './loop-disk.ts';
 
 const MIB = 1_048_576;
@@ -77,6 +79,10 @@ async function hostOf(t: Test, first = 'slow', name = 'data') {
     expected,
     async start(file = image(first)): Promise<DiskGuest> {
       guest = await diskGuest([file], ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']);
+      return guest;
+    },
+    async startServed(): Promise<DiskGuest> {
+      guest = await keptGuest(fast, store, [volume(first)], 'cloud-hypervisor');
       return guest;
     },
     /** One more write, which is not aligned with the blocks of a copy. */
@@ -164,6 +170,24 @@ await t.test('a guest writes through moves between files and devices, and lets g
       (await readdir(dirname(host.image(to)))).filter((name) => /copy|switch/.test(name)),
       [],
     );
+    from = to;
+  }
+});
+
+await t.test('the storage daemon of a guest moves its disk, and lets go of each old image', async (t) => {
+  const host = await hostOf(t);
+  const guest = await host.startServed();
+  const daemon = await findStorageDaemon(`/proc/${guest.pid}/cwd`);
+  let from = 'slow';
+  for (const [at, to] of ['fast', 'thin', 'slow'].entries()) {
+    await host.copy(from, to, 5 + at);
+    await host.write();
+    await host.switch(from, 5 + at);
+    await host.write();
+    await host.has(to);
+    await host.store.remove(host.volume(from));
+    t.notMatch(await tool('ls', '-l', `/proc/${daemon}/fd`), /img \(deleted/);
+    t.equal(((await guest.ask('query-named-block-nodes')) as unknown[]).length, 3, 'an outlet, a disk and its file');
     from = to;
   }
 });

@@ -19,8 +19,6 @@ for (const { path } of Object.values(disks)) await chmod(dirname(path), 0o755);
 
 async function hostsOf(t: Test, type: keyof typeof disks, hypervisor: Hypervisor) {
   const hosts = await ViewHosts.create(t, disks[type].path, disks[type].path, SIZE / MIB);
-  // The stand-in for cloud-hypervisor cannot be paused, and one view needs no pause.
-  if (hypervisor !== 'qemu') hosts.both.pop();
   const start = () => startKept(hosts, hypervisor);
   await (await start()).write(0, 0, SIZE / 2, 1);
   const shutDown = async (): Promise<void> => {

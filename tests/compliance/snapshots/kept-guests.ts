@@ -3,14 +3,15 @@ import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execPiped } from '@n3x/agent/base/exec';
 import { readProcess } from '@n3x/agent/base/process-identity';
-import { outletOf } from '@n3x/agent/drivers/guests/disk-filters';
 import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
 import { type DiskGuest, diskGuestCommand, diskGuestIn } from '@n3x/agent/drivers/guests/test-disk-guest';
 import { Layout } from '@n3x/agent/drivers/microvm/layout';
 import { startCommand } from '@n3x/agent/drivers/microvm/start-files';
 import { endStorageDaemon } from '@n3x/agent/drivers/microvm/storage-daemon';
 import { request } from '@n3x/agent/drivers/qmp/request';
+import type { VolumeStore } from '@n3x/agent/drivers/storage/volumes/volume-store';
 import { adaptStart } from '@n3x/agent/drivers/vm/start/adapted-start';
+import type { HostVolume } from '@n3x/core/model/volume/volume';
 import type { DriverVm } from '@n3x/core/ports/driver';
 import { until } from '../../e2e/until.ts';
 import { tool } from '../pools/loop-disk.ts';
@@ -19,6 +20,14 @@ import { UNPRIVILEGED, type ViewHosts } from './view-hosts.ts';
 export type Hypervisor = 'qemu' | 'cloud-hypervisor';
 
 const WAIT_MS = 60_000;
+/** It only lets itself be paused, as cloud-hypervisor does. */
+const HYPERVISOR = `use IO::Socket::UNIX; unlink 'api.sock'; my ($api, $state) = (IO::Socket::UNIX->new(Local => 'api.sock', Listen => 8), 'Running');
+  open(my $name, '>', '/proc/self/comm'); syswrite($name, 'hypervisor'); $/ = "\\r\\n\\r\\n";
+  while (my $client = $api->accept) { while (<$client>) {
+    $state = 'Paused' if /vm.pause/; $state = 'Running' if /vm.resume/;
+    my $body = /vm.info/ ? qq({"state": "$state", "config": {}}) : '';
+    print $client "HTTP/1.1 200 OK\\r\\nContent-Length: ", length $body, "$/$body";
+  } }`;
 
 /** A process with the disks of cloud-hypervisor on its command line. Its writes reach the storage daemon by NBD. */
 async function servedGuest(directory: string, command: readonly string[]): Promise<DiskGuest> {
@@ -30,7 +39,8 @@ async function servedGuest(directory: string, command: readonly string[]): Promi
   const io = async (drive: number, line: string): Promise<void> => {
     // n3x ends the server with its last export.
     await ask('nbd-server-start', { addr: { type: 'unix', data: { path: 'views.sock' } } }).catch(() => undefined);
-    const node = outletOf(`n3x-served-${drive}`);
+    const exports = (await ask('query-block-exports')) as { id: string; 'node-name': string }[];
+    const node = exports.find(({ id }) => id === `disk${drive}`)?.['node-name'];
     await ask('block-export-add', { type: 'nbd', id: 'test', name: 'test', 'node-name': node, writable: true });
     await writeFile(join(directory, 'lines'), `${line}\n`);
     await tool(
@@ -68,25 +78,35 @@ async function servedGuest(directory: string, command: readonly string[]): Promi
 
 /** Starts the guest on the source. */
 export async function startKept(hosts: ViewHosts, hypervisor: Hypervisor): Promise<DiskGuest> {
-  const root = hosts.paths[0];
-  const images = hosts.both.map((_, at) => hosts.image(at));
+  hosts.guest = await keptGuest(hosts.paths[0], hosts.source.volumes.store, hosts.both, hypervisor);
+  return hosts.guest;
+}
+
+/** Starts a guest with its runner and its directory in `root`. */
+export async function keptGuest(
+  root: string,
+  store: VolumeStore,
+  volumes: readonly HostVolume[],
+  hypervisor: Hypervisor,
+) {
+  const images = volumes.map(({ pool, uid }) => join(store.pool(pool), uid, 'volume.img'));
   const runner = join(root, 'runner');
   for (const folder of ['bin', 'share/microvm']) await mkdir(join(runner, folder), { recursive: true });
   const disks = images.map((path) => `'direct=off,image_type=raw,path=${path},readonly=off'`).join(' ');
-  const sleeper = `perl -e 'open(my $name, ">", "/proc/self/comm"); syswrite($name, "hypervisor"); sleep' --`;
+  await writeFile(join(runner, 'hypervisor.pl'), HYPERVISOR);
+  const standIn = `perl ${runner}/hypervisor.pl --api-socket api.sock`;
   const command =
     hypervisor === 'qemu'
       ? diskGuestCommand(images).join(' ')
-      : `${sleeper} --memory 'mergeable=on,shared=off,size=512M' --disk ${disks}`;
+      : `${standIn} --memory 'mergeable=on,shared=off,size=512M' --disk ${disks}`;
   await writeFile(join(runner, 'bin/microvm-run'), `#!/bin/bash\nset -eou pipefail\n\nexec ${command} "$@"\n`);
   await chmod(join(runner, 'bin/microvm-run'), 0o755);
   await writeFile(join(runner, 'share/microvm/hypervisor'), hypervisor);
   const layout = new Layout({ stateDir: join(root, 'vms'), gcrootsDir: join(root, 'roots'), owner: undefined });
-  const vm = { name: 'db', volumes: hosts.both } as unknown as DriverVm;
-  await adaptStart({ layout, store: hosts.source.volumes.store }, vm, runner, false);
+  const vm = { name: 'db', volumes } as unknown as DriverVm;
+  await adaptStart({ layout, store }, vm, runner, false);
   const words = [...UNPRIVILEGED, ...(await startCommand(layout, 'db', join(runner, 'bin/microvm-run')))];
   const guest = await (hypervisor === 'qemu' ? diskGuestIn : servedGuest)(layout.directory('db'), words);
-  hosts.guest = guest;
   // A real guest needs longer than that for its first write.
   await until('its writes are recorded', WAIT_MS, async () => {
     const nodes = JSON.stringify(await guest.ask('query-named-block-nodes'));

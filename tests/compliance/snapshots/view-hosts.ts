@@ -6,6 +6,8 @@ import { Pace } from '@n3x/agent/base/pace';
 import { type DiskGuest, diskGuest } from '@n3x/agent/drivers/guests/test-disk-guest';
 import { ImageFile } from '@n3x/agent/drivers/storage/copy/image-file';
 import { surveyImage } from '@n3x/agent/drivers/storage/copy/image-survey';
+import { READ_BYTES } from '@n3x/agent/drivers/storage/copy/range-frames';
+import { splitIntoReads } from '@n3x/agent/drivers/storage/copy/range-plan';
 import { SnapshotDriver } from '@n3x/agent/drivers/storage/snapshots/snapshot-driver';
 import { VolumeDriver } from '@n3x/agent/drivers/storage/volume-driver';
 import { VolumeServer } from '@n3x/agent/drivers/storage/volumes/volume-server';
@@ -99,7 +101,11 @@ export class ViewHost {
     const { bytes, data } = await surveyImage(image, undefined, false);
     const all = Buffer.alloc(bytes);
     await using reader = await ImageFile.open(image, 'r');
-    for (const range of data) await reader.read([range], all.subarray(range.offset, range.offset + range.length));
+    const buffer = Buffer.alloc(READ_BYTES);
+    for (const blocks of splitIntoReads(data)) {
+      await reader.read(blocks, buffer);
+      blocks.reduce((at, { offset, length }) => at + buffer.copy(all, offset, at, at + length), 0);
+    }
     return all;
   }
 

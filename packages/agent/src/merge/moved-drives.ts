@@ -3,13 +3,13 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { Belongings } from '@n3x/core/machine/merge/commands';
 import { vmVolumes } from '@n3x/core/model/vm/vm';
 import { movedVolume } from '../drivers/guests/guest-disks.ts';
-import { withControl } from '../drivers/guests/guest-pause.ts';
+import { hasDiskControl, withControl } from '../drivers/guests/guest-pause.ts';
 import type { Guests, RunningGuest } from '../drivers/guests/running-guests.ts';
 
 async function hasMovedDrive(guest: RunningGuest | undefined): Promise<boolean> {
-  if (guest?.hypervisor !== 'qemu') return false;
-  const drives = await withControl(guest, (control) => control.execute('query-block'));
-  return drives.some(({ inserted }) => inserted !== undefined && movedVolume(inserted.file) !== undefined);
+  if (guest === undefined || !(await hasDiskControl(guest))) return false;
+  const nodes = await withControl(guest, (control) => control.execute('query-named-block-nodes', { flat: true }));
+  return nodes.some(({ file }) => movedVolume(file) !== undefined);
 }
 
 /** Rejects with `N3X_REFUSED` if one of these VMs has such a disk. */

@@ -117,7 +117,7 @@ function settingGaps(state: ClusterState, vm: Vm): Omit<Gap, 'lacks'>[] {
   const pool = host && pools.find((one) => cannotReplicateLive(host, one, namedHypervisor(spec)));
   if (pool !== undefined) {
     const advice =
-      'No option of the VM closes this. It needs QEMU, or a pool on XFS, btrfs, ZFS or LVM thin, and `n3xctl volume move VOLUME --pool POOL`.';
+      'No option of the VM closes this. It needs QEMU or cloud-hypervisor, or a pool on XFS, btrfs, ZFS or LVM thin, and `n3xctl volume move VOLUME --pool POOL`.';
     gaps.push({
       code: 'NoInstantSnapshots',
       message: `pool ${pool} of ${host?.name} cannot replicate a running VM`,

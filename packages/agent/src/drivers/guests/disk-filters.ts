@@ -37,9 +37,13 @@ export function outletOf(disk: string): string {
   return `${OUTLET}${keyOf(disk)}`;
 }
 
+export function isOutlet(node: string): boolean {
+  return node.startsWith(OUTLET);
+}
+
 /** Whether a node only passes on the requests for a disk. */
 export function isAboveDisk(node: string): boolean {
-  return node.startsWith(SLOT) || node.startsWith(OUTLET);
+  return node.startsWith(SLOT) || isOutlet(node);
 }
 
 /** The options of a slot or an outlet. */

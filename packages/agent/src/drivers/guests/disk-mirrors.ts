@@ -13,12 +13,13 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { assert } from '@n3x/core/base/assert';
+import { STORAGE_DAEMON } from '@n3x/core/runner/served-disks';
 import type { Result } from '../qmp/commands.ts';
 import type { Qmp } from '../qmp/qmp.ts';
 import { unlessRefused } from '../qmp/request.ts';
 import { hasFlaw } from '../qmp/versions.ts';
 import { endRecords, recordWrites } from './disk-bitmaps.ts';
+import { isOutlet, outletOf, passingNode } from './disk-filters.ts';
 import { endViews } from './disk-views.ts';
 import { type Drive, findDisk, noDrive } from './guest-disks.ts';
 import { whilePaused, withControl } from './guest-pause.ts';
@@ -84,6 +85,15 @@ export interface Successor {
   readonly mayUseIoUring: boolean;
   /** Whether the guest sees only the first part of the image. */
   readonly isCut: boolean;
+}
+
+/** Runs `work` with a connection to QEMU or the storage daemon, while the guest is paused and has no request in progress. */
+export function whileIdle(guest: RunningGuest, work: (control: Qmp) => Promise<void>): Promise<number> {
+  const drained = async (control: Qmp): Promise<void> => {
+    await control.execute('transaction', { actions: [] });
+    await work(control);
+  };
+  return whilePaused(guest, (control) => (control === undefined ? withControl(guest, drained) : work(control)));
 }
 
 /** Returns the mirror jobs that n3x has started in this QEMU. */
@@ -197,12 +207,15 @@ export async function startSuccessor(
   const disk = await withControl(guest, (control) => findDisk(control, guest, volume.image));
   if (disk === undefined) throw noDrive(guest.name, volume.name);
   await withControl(guest, (control) => addSuccessor(control, successor, disk.bytes));
-  const job = { ...disk, id: `${MIRROR_PREFIX}0`, target: successor.node, way: successor.way };
+  // The target takes the place of an outlet, so it must be one.
+  const target = isOutlet(disk.device) ? outletOf(successor.node) : successor.node;
+  if (target !== successor.node)
+    await withControl(guest, (control) => control.execute('blockdev-add', passingNode(target, successor.node)));
+  const job = { ...disk, id: `${MIRROR_PREFIX}0`, target, way: successor.way };
   const mustPause = await withControl(guest, (control) => hasFlaw(control, 'startsMirrorsUnsafely'));
   if (!mustPause) await withControl(guest, (control) => startJobs(control, [job]));
   else {
-    await whilePaused(guest, async (control) => {
-      assert(control !== undefined, 'only QEMU has jobs');
+    await whileIdle(guest, async (control) => {
       await startJobs(control, [job]);
       // If a target cannot make holes, its job has its bitmaps long before it has a length.
       await waitForJobs(control, [job], isSetUp, START_TIMEOUT_MS);
@@ -229,8 +242,7 @@ export async function detachMirrors(control: Qmp, count: number): Promise<void> 
 export async function removeMirrors(guest: RunningGuest): Promise<void> {
   const running = (await withControl(guest, ownJobs)).filter(({ status }) => status !== 'concluded');
   if (running.length > 0) {
-    await whilePaused(guest, async (control) => {
-      assert(control !== undefined, 'only QEMU has jobs');
+    await whileIdle(guest, async (control) => {
       // QEMU refuses if the job is just ending by itself. The wait below notices a job that keeps running.
       for (const { device: id } of running) await control.execute('job-cancel', { id }).catch(() => undefined);
       await waitForJobsToEnd(control);
@@ -239,11 +251,11 @@ export async function removeMirrors(guest: RunningGuest): Promise<void> {
   await withControl(guest, async (control) => {
     for (const { device: id } of await waitForJobsToEnd(control)) await control.execute('job-dismiss', { id });
     await endRecords(control, MIRROR_PREFIX);
-    for (const { 'node-name': name } of await control.execute('query-named-block-nodes', { flat: true })) {
-      if (name.startsWith(MIRROR_PREFIX)) await control.execute('blockdev-del', { 'node-name': name });
-      // QEMU refuses to delete a successor that a drive already uses.
-      if (name.startsWith(SUCCESSOR_PREFIX))
-        await unlessRefused(control.execute('blockdev-del', { 'node-name': name }));
-    }
+    const nodes = (await control.execute('query-named-block-nodes', { flat: true })).map((one) => one['node-name']);
+    const remove = (name: string) => control.execute('blockdev-del', { 'node-name': name });
+    for (const name of nodes) if (name.startsWith(MIRROR_PREFIX)) await remove(name);
+    // QEMU refuses to delete the nodes that the guest uses: its old disk, or its successor.
+    const disks = nodes.filter((name) => name.startsWith(SUCCESSOR_PREFIX) || name.startsWith(STORAGE_DAEMON.prefix));
+    for (const name of [...nodes.filter(isOutlet), ...disks]) await unlessRefused(remove(name));
   });
 }

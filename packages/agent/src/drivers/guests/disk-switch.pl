@@ -31,7 +31,8 @@ sub ask {
 
 sub is_refused { return $_[0] !~ /"return": / }
 
-# `stop` fails if it cannot flush a disk, but the guest stands still all the same.
+# `stop` fails if it cannot flush a disk, but the guest stands still all the same. A storage daemon lacks the command: its
+# guest has been paused by the caller.
 ask('stop');
 my $must_cancel = is_refused(ask($ending, qq("id": "$job")));
 my $deadline = time + $LIMIT_SECONDS;
@@ -44,8 +45,9 @@ for (;;) {
   select(undef, undef, undef, 0.001);
 }
 
-my $drives = ask('query-block');
-exit 1 if is_refused($drives);
+my @users = map { ask($_) } qw(query-block query-block-exports);
+exit 1 if grep { is_refused($_) } @users;
+my $drives = "@users";
 if (index($drives, qq("node-name": "$node")) >= 0) {
   rename($copy, $volume) or exit 1 if -d $copy;
   $directory->sync or exit 1;

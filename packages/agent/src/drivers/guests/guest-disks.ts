@@ -5,9 +5,9 @@ import { z } from 'zod';
 import { stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
-import { resolveProcessPath } from '../qmp/process-arguments.ts';
+import { resolveProcessPath, storageDaemonSocket } from '../qmp/process-arguments.ts';
 import type { Qmp } from '../qmp/qmp.ts';
-import { isAboveDisk } from './disk-filters.ts';
+import { isAboveDisk, outletOf } from './disk-filters.ts';
 import { endViews } from './disk-views.ts';
 import { withControl } from './guest-pause.ts';
 import { askApi, requestText, withApi } from './http-apis.ts';
@@ -97,7 +97,7 @@ async function matcherOf({ pid }: Pick<RunningGuest, 'pid'>, image: string) {
   };
 }
 
-/** Finds the drive that uses `image`. */
+/** Finds the drive that uses `image`. In a storage daemon, its outlet stands for the device. */
 export async function findDisk(
   control: Qmp,
   guest: Pick<RunningGuest, 'pid'>,
@@ -108,7 +108,8 @@ export async function findDisk(
     if (inserted === undefined || !(await isImage(inserted.file))) continue;
     return { device, node: inserted['node-name'], isReadOnly: inserted.ro, bytes: inserted.image['virtual-size'] };
   }
-  return undefined;
+  const served = (await storageDaemonSocket(guest.pid)) && (await findRawDisk(control, guest, image));
+  return served && { ...served, device: outletOf(served.node), isReadOnly: false };
 }
 
 /**

@@ -4,6 +4,7 @@
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { readRunner } from '../microvm/runner.ts';
+import { findStorageDaemon } from '../microvm/storage-daemon.ts';
 import type { Sources, VmProcess } from './counters.ts';
 import { isListable, type KernelFiles, type Lines } from './kernel-files.ts';
 
@@ -14,6 +15,10 @@ export const VMS_PER_TURN = 50;
 function linkFiles({ runner }: VmProcess): string[] {
   if (runner === undefined || !isListable(runner)) return [];
   return [`${runner}/share/microvm/tap-interfaces`, `${runner}/share/microvm/macvtap-interfaces`];
+}
+
+function hypervisorFiles({ runner }: VmProcess): string[] {
+  return runner !== undefined && isListable(runner) ? [`${runner}/share/microvm/hypervisor`] : [];
 }
 
 /** Parses a VM's network links from its {@link linkFiles}, where each line begins with the name of a link. */
@@ -48,7 +53,7 @@ function groupsOf(root: string, { name, pid }: VmProcess, lines: Lines): string[
  */
 export async function findSources(root: string, vms: readonly VmProcess[], files: KernelFiles): Promise<Sources[]> {
   const paths: string[] = [];
-  for (const vm of vms) paths.push(`${root}/proc/${vm.pid}/cgroup`, ...linkFiles(vm));
+  for (const vm of vms) paths.push(`${root}/proc/${vm.pid}/cgroup`, ...linkFiles(vm), ...hypervisorFiles(vm));
   // Starting the shell takes long, so give it its own turn of the event loop.
   await nextTurn();
   const lines = await files.read('.', paths);
@@ -65,6 +70,8 @@ export async function findSources(root: string, vms: readonly VmProcess[], files
     // The number of results so far is the index of this VM.
     const group = groupCandidates[all.length]?.find((place) => existing.has(`${place}/cpu.stat`));
     const hasMemory = group !== undefined && existing.has(`${group}/memory.stat`);
+    const mayBeServed = hypervisorFiles(vm).some((file) => lines.get(file)?.startsWith('cloud-hypervisor'));
+    const daemon = mayBeServed ? await findStorageDaemon(`${procDirectory}/cwd`) : undefined;
     all.push({
       name,
       uid,
@@ -73,7 +80,7 @@ export async function findSources(root: string, vms: readonly VmProcess[], files
       cpu: group === undefined ? `${procDirectory}/stat` : `${group}/cpu.stat`,
       memory: hasMemory ? `${group}/memory.stat` : `${procDirectory}/status`,
       // Not the group's `io.stat`. It is off by default, and lists the same bytes for each layer of LVM, LUKS or RAID.
-      disk: `${procDirectory}/io`,
+      disk: `${root}/proc/${daemon ?? pid}/io`,
       links: runner === undefined || isListable(runner) ? listedLinks(vm, lines) : await readLinks(runner),
     });
   }

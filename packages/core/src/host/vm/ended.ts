@@ -6,7 +6,7 @@
 import { backoffDelay } from '../../base/backoff.ts';
 import { restartOf } from '../../model/vm/care.ts';
 import type { Restart } from '../../model/vm/health.ts';
-import { POWERED_OFF, REBOOTING, standstillOf } from '../../model/vm/run-state.ts';
+import { isOrderly, POWERED_OFF, REBOOTING, standstillOf } from '../../model/vm/run-state.ts';
 import { requestedGeneration, type Vm } from '../../model/vm/vm.ts';
 import type { LastExit, ObservedVm } from '../../ports/driver.ts';
 import { BACKOFF_RESET_MS } from './backoff.ts';
@@ -23,7 +23,8 @@ export type AfterEnd =
 
 /** How a process ended, as text. */
 export function exitText(exit: LastExit): string {
-  if (exit.crashed !== undefined) return `was killed because ${standstillOf(exit.crashed).message}`;
+  if (exit.crashed !== undefined)
+    return `${isOrderly(exit.crashed) ? 'ended' : 'was killed'} because ${standstillOf(exit.crashed).message}`;
   if (exit.unhealthy === true) return 'was stopped for being unhealthy';
   if (exit.signal !== null) return `ended by ${exit.signal}`;
   return exit.code === null ? 'ended' : `ended with code ${exit.code}`;

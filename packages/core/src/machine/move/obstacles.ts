@@ -49,7 +49,10 @@ function diskObstacle(vm: Vm): string | undefined {
   if (mirrored.some(({ name }) => name === EFI_VOLUME.name) && hardwareOf(vm) === FIRST_HARDWARE)
     return `its UEFI variables are on a mirror, and its hardware is old: run \`n3xctl vm update ${vm.name} --hardware ${NEWEST_HARDWARE}\``;
   const [place] = vm.dataPlaces ?? [];
-  if (place !== undefined) return `n3x cannot copy ${dataPlaceText(place)} while the guest runs`;
+  // Only its host knows the hypervisor of a flake, and volumes alone would not help another one.
+  const also =
+    vm.spec.source.kind === 'flake' && vm.status.bootState === undefined ? ', and only QEMU migrates live' : '';
+  if (place !== undefined) return `n3x cannot copy ${dataPlaceText(place)} while the guest runs${also}`;
   // A `declared` volume serves an image or a share of the guest's own configuration.
   const unused = volumes.find(({ declared }) => declared !== undefined);
   if (unused !== undefined) return `its build does not use its volume ${unused.name}: detach that`;

@@ -14,12 +14,11 @@ import {
 } from '../../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { unsavedText } from '../../model/volume/data-place-text.ts';
-import { poolAbilities, poolFailure } from '../../model/volume/pool.ts';
+import { canBeViewed, poolAbilities, poolFailure } from '../../model/volume/pool.ts';
 import { unsavedPlaces } from '../../model/volume/vm-data.ts';
 import { holdsFiles, lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { busyProblem } from '../activity/busy.ts';
 import { jobFilling } from '../backup/queue.ts';
-import { inForce } from '../in-force.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -105,8 +104,8 @@ export function liveCopyProblem(state: ClusterState, vm: Vm, volume: VmVolume): 
   const { source } = vm.spec;
   // Only the host knows the hypervisor of a flake.
   if (source.kind !== 'inline' || source.hypervisor === 'qemu' || holdsFiles(volume.fsType)) return undefined;
-  if (source.hypervisor === 'cloud-hypervisor' && inForce(state, 9)) return undefined;
-  return `pool ${volume.pool} of ${host?.name} is on ${abilities.backend}, and ${source.hypervisor} cannot copy the volumes of a running VM: stop the VM, or use qemu or ${BETTER_POOL}`;
+  if (canBeViewed(source.hypervisor) && abilities.replicates === true) return undefined;
+  return `pool ${volume.pool} of ${host?.name} is on ${abilities.backend}, and ${source.hypervisor} cannot copy the volumes of a running VM: stop the VM, or use qemu, cloud-hypervisor or ${BETTER_POOL}`;
 }
 
 function purposeProblem(state: ClusterState, { vm, purpose }: SnapshotSubject, volume: VmVolume, runs: boolean) {

@@ -17,6 +17,7 @@ import type { PoolMove, VmVolume } from '../../model/volume/volume.ts';
 import { holdsFiles } from '../../model/volume/volume.ts';
 import { busyProblem } from '../activity/busy.ts';
 import { jobFilling } from '../backup/queue.ts';
+import { inForce } from '../in-force.ts';
 import type { OwnedVolume } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -55,12 +56,13 @@ function addVolumeEvent(
 }
 
 /** Why only a stopped VM can move this volume; undefined when a running one can. */
-function whyOnlyStopped({ spec: { source }, status }: Vm, volume: VmVolume): string | undefined {
+function whyOnlyStopped(state: ClusterState, { spec: { source }, status }: Vm, volume: VmVolume): string | undefined {
   if (holdsFiles(volume.fsType) || volume.declared?.path.startsWith('/'))
     return 'a folder, or an image outside the directory, changes its pool only at rest';
   if (volume.name === TPM_VOLUME.name) return 'the state of a TPM cannot move while its VM runs';
-  // Only the host knows the hypervisor of a flake.
-  if (source.kind === 'inline' && source.hypervisor !== 'qemu')
+  // Only the host knows the hypervisor of a flake, and which disks of cloud-hypervisor have a storage daemon.
+  const mayBeServed = source.kind === 'inline' && source.hypervisor === 'cloud-hypervisor' && inForce(state, 9);
+  if (source.kind === 'inline' && source.hypervisor !== 'qemu' && !mayBeServed)
     return `${source.hypervisor} cannot move the disk of a running VM`;
   return status.phase === 'failed' ? 'its VM has failed, and may start at any time' : undefined;
 }
@@ -69,7 +71,7 @@ function whyOnlyStopped({ spec: { source }, status }: Vm, volume: VmVolume): str
 function vmProblem(state: ClusterState, vm: Vm, volume: VmVolume): string | undefined {
   const { name } = vm;
   const mayRun = vm.power === 'running' || notStoppedRefusal(state, vm, '') !== undefined;
-  const why = mayRun ? whyOnlyStopped(vm, volume) : undefined;
+  const why = mayRun ? whyOnlyStopped(state, vm, volume) : undefined;
   return why && `${why}: first run \`n3xctl vm stop ${name} --wait\``;
 }
 

@@ -203,14 +203,19 @@ export function isPoolVolatile({ facts }: Pools, pool: string): boolean {
 export const VOLATILE_TEXT =
   'it is in memory, so a reboot deletes its volumes: put it on a disk, or set allow_tmpfs for it in the configuration of n3xd';
 
+/** Whether QEMU's block layer can have the disks of a hypervisor's guests, and so show them while they run. */
+export function canBeViewed(hypervisor: string): boolean {
+  return hypervisor === 'qemu' || hypervisor === 'cloud-hypervisor';
+}
+
 /**
  * Whether a pool is known to be unable to replicate the disks of a running VM. Without instant snapshots or a mirror,
- * that takes QEMU. `hypervisor` is undefined for a flake, whose hypervisor only its host knows.
+ * that takes QEMU or its storage daemon. `hypervisor` is undefined for a flake, whose hypervisor only its host knows.
  */
 export function cannotReplicateLive(host: Pools, pool: string, hypervisor: string | undefined): boolean {
   if (host.settings.pools?.find(({ name }) => name === pool)?.mirror !== undefined) return false;
   const { snapshots = 'instant', replicates } = poolAbilities(host, pool) ?? {};
-  return snapshots !== 'instant' && !(replicates === true && (hypervisor ?? 'qemu') === 'qemu');
+  return snapshots !== 'instant' && !(replicates === true && canBeViewed(hypervisor ?? 'qemu'));
 }
 
 /** The hypervisor that a spec names. */

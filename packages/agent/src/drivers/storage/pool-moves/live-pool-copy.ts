@@ -21,12 +21,15 @@ import {
   SUCCESSOR_PREFIX,
   type Successor,
   startSuccessor,
+  whileIdle,
 } from '../../guests/disk-mirrors.ts';
 import { switchDisk } from '../../guests/disk-switch.ts';
 import { announceSize, findDisk } from '../../guests/guest-disks.ts';
 import { withControl } from '../../guests/guest-pause.ts';
 import type { RunningGuest } from '../../guests/running-guests.ts';
 import { imageSupport, whyNoIoUring } from '../../host/io-support.ts';
+import type { Qmp } from '../../qmp/qmp.ts';
+import { unlessRefused } from '../../qmp/request.ts';
 import { hasFlaw } from '../../qmp/versions.ts';
 import { COPY_FILE } from '../copy/copy-store.ts';
 import { dropCached } from '../copy/image-file.ts';
@@ -89,7 +92,7 @@ export async function settleSwitch(directory: string): Promise<void> {
   // a copy.
   if (record === undefined || (await processIdentity(record.pid)) !== record.process) return;
   await withControl({ name: record.vm, pid: record.pid }, async (control) => {
-    const resumes = record.resumes || (await control.runState()) === 'running';
+    const resumes = record.resumes || (await unlessRefused(control.runState())) === 'running';
     await switchDisk(control, 'job-cancel', { ...record, resumes });
   });
   await cleanUpSwitch(record);
@@ -127,6 +130,10 @@ export class LivePoolCopy {
     // The guest must have the volume's current size before the job starts.
     if (isDisk && guestDisk !== undefined && guestDisk.bytes < source.bytes)
       await announceSize(guest, source.image, source.bytes);
+    if (guest.hypervisor !== 'qemu' && guestDisk?.bytes !== source.bytes) {
+      const message = `${guest.name} does not get all of ${source.stamp.name} from a storage daemon: restart or stop it first`;
+      throw new DriverFailure('Unsupported', message, false);
+    }
     const support = await imageSupport(image);
     const isDirect = isDisk && this.#order.guest?.isCached !== true && support.whyNoDirectIo === undefined;
     // Describes the copy to QEMU, as the image that will replace the guest's present one.
@@ -210,19 +217,21 @@ export class LivePoolCopy {
     const { name: vm, pid } = this.#guest;
     const { target, destination: volume, image } = this.#copy;
     const process = (await processIdentity(pid)) ?? '';
-    const names = { vm, pid, process, link, node: this.#node, copy: target.directory, volume };
+    const names = { vm, pid, process, link, node: this.#job?.target ?? this.#node, copy: target.directory, volume };
     // Flush both images first, or the guest's pause would include writing the host's cache.
     for (const path of [image, this.#copy.source.image]) {
       await using file = await open(path, 'r');
       await file.datasync();
     }
-    const record = await withControl(this.#guest, async (control) => {
+    const isQemu = this.#guest.hypervisor === 'qemu';
+    const record = { ...names, resumes: false };
+    const pivot = async (control: Qmp): Promise<void> => {
       if (!(await areJobsReady(control, 1))) throw new Error('its job is not ready');
-      const written = { ...names, resumes: (await control.runState()) === 'running' };
-      await writeFileAtomically(join(target.directory, SWITCH_FILE), `${JSON.stringify(written)}\n`, 0o644);
-      await switchDisk(control, 'job-complete', written);
-      return written;
-    });
+      record.resumes = isQemu && (await control.runState()) === 'running';
+      await writeFileAtomically(join(target.directory, SWITCH_FILE), `${JSON.stringify(record)}\n`, 0o644);
+      await switchDisk(control, 'job-complete', record);
+    };
+    await (isQemu ? withControl : whileIdle)(this.#guest, pivot);
     await cleanUpSwitch(record);
     if (await exists(target.directory)) throw new Error('QEMU did not finish its job');
   }

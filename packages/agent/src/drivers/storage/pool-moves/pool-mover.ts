@@ -9,6 +9,7 @@ import type { VolumeAction } from '@n3x/core/ports/volumes';
 import { DriverFailure } from '../../../base/failure.ts';
 import { isFull } from '../../../base/files.ts';
 import { pause } from '../../../base/waiting.ts';
+import { hasDiskControl } from '../../guests/guest-pause.ts';
 import type { Guests } from '../../guests/running-guests.ts';
 import type { LiveCopies } from '../snapshots/live-copies.ts';
 import type { VolumeStore } from '../volumes/volume-store.ts';
@@ -181,8 +182,8 @@ export class PoolMover {
     const { copies, guests, linkOf } = this.#parts;
     const guest = await guests()?.hold(name, async (running) => running);
     if (guest === undefined) throw new DriverFailure('HostError', `${name} has just ended`, true);
-    if (guest.hypervisor !== 'qemu') {
-      const message = `${guest.hypervisor} cannot move the disk of a running VM: first run \`n3xctl vm stop ${name} --wait\``;
+    if (!(await hasDiskControl(guest))) {
+      const message = `${guest.hypervisor} cannot move this disk of a running VM: first run \`n3xctl vm stop ${name} --wait\``;
       throw new DriverFailure('Unsupported', message, false);
     }
     await copies.withJobs(guest, async () => {
