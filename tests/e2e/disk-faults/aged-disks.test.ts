@@ -1,41 +1,14 @@
 /** Replicas and backups of a running VM whose disk is fragmented or on ext4, while n3xd, the guest and whole hosts crash. */
-import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
 import { signalProcess } from '@n3x/agent/base/exec';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import * as fc from 'fast-check';
 import t, { type Test } from 'tap';
 import { keyFile } from '../backup-tools.ts';
 import { type Host, until } from '../cluster.ts';
+import { BLOCK, backUp, Disk, SIZE_MIB } from './known-disk.ts';
 import { MIB, PATIENCE_MS, Scene } from './scene.ts';
 
-const SIZE_MIB = 64;
-const BLOCK = 4_096;
 t.setTimeout(20 * PATIENCE_MS);
-
-/** The disk of the VM `db`, and what it must have. */
-class Disk {
-  readonly expected = Buffer.alloc(SIZE_MIB * MIB, 1);
-  readonly #scene: Scene;
-
-  constructor(scene: Scene) {
-    this.#scene = scene;
-  }
-
-  async fill(host: Host): Promise<void> {
-    await this.#scene.io(host, 'db', [`write -q -P 1 0 ${SIZE_MIB}M`, 'flush']);
-  }
-
-  async write(host: Host, blocks: readonly number[], value: number): Promise<void> {
-    for (const block of blocks) this.expected.fill(value, block * BLOCK, (block + 1) * BLOCK);
-    await this.#scene.io(host, 'db', [...blocks.map((block) => `write -q -P ${value} ${block * BLOCK} 4k`), 'flush']);
-  }
-
-  async isOn(host: Host, name = 'db'): Promise<boolean> {
-    const found = await readFile(join(host.stateDirectory, name, 'data.img'));
-    return found.subarray(0, this.expected.length).equals(this.expected);
-  }
-}
 
 async function restartDaemon(host: Host): Promise<void> {
   await host.kill('SIGKILL');
@@ -52,15 +25,6 @@ async function killGuest(scene: Scene): Promise<void> {
 async function largeCopies(host: Host): Promise<string[]> {
   const lines = (await host.log()).split('\n');
   return lines.filter((line) => line.includes('copy.received') && JSON.parse(line).sentBytes > 10 * MIB);
-}
-
-/** The MiB that a new backup reads. */
-async function backUp(scene: Scene): Promise<number> {
-  await scene.ctl('backup create db');
-  const jobs = await scene.cluster
-    .host(2)
-    .items<{ type: string; index: number; bytes: number }>(['backup', 'job', 'list']);
-  return (jobs.filter(({ type }) => type === 'backup').sort((a, b) => b.index - a.index)[0]?.bytes ?? NaN) / MIB;
 }
 
 async function backsUpChanges(t: Test, scene: Scene, disk: Disk): Promise<void> {

@@ -2,11 +2,12 @@
 
 import { N3xError } from '@n3x/core/base/errors';
 import { type CANCELLED, type DriverOutcome, type NO_LEASE, PORT_IN_USE } from '@n3x/core/ports/driver';
-import type { DISK_FULL } from '@n3x/core/ports/snapshots';
+import type { DISK_FULL, UNCHANGED } from '@n3x/core/ports/snapshots';
 import { errorCode } from './files.ts';
 
 /** Stable names for problems of a VM on its host. */
 export type FailureReason =
+  | typeof UNCHANGED
   | 'FlakeNotFound'
   | 'AttributeMissing'
   | 'BuildFailed'

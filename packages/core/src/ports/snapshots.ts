@@ -30,6 +30,9 @@ export interface SnapshotVolume extends HostVolume {
 /** The reason of an action that has failed for lack of disk space. */
 export const DISK_FULL = 'DiskFull';
 
+/** The reason of a `take` that was not needed. */
+export const UNCHANGED = 'Unchanged';
+
 /** One action on one snapshot. Each snapshot has at most one in progress, but `drop` may follow the others. */
 export type SnapshotAction =
   /**
@@ -56,6 +59,8 @@ export type SnapshotAction =
       readonly shouldRun?: true;
       /** Set if the snapshot is read once, and soon. It may then be a view, which takes no space, and can end at any time. */
       readonly mayStayView?: true;
+      /** An earlier snapshot. If no volume has changed since that, the action may do nothing, and end as {@link UNCHANGED}. */
+      readonly unlessSameAs?: string;
       /** Set if it must have the files of shared folders too. Otherwise their parts are empty. */
       readonly withShared?: true;
     }

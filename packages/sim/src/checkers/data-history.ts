@@ -45,6 +45,12 @@ export class DataHistory implements WorldObserver {
     return this.#taken.get(id);
   }
 
+  /** Notes that a snapshot was proved to have all that was written before `atMs`. */
+  renew(id: string, atMs: number): void {
+    const taken = this.#taken.get(id);
+    if (taken !== undefined) this.#taken.set(id, { ...taken, atMs: Math.max(taken.atMs, atMs) });
+  }
+
   volume(_host: ObservedHost, uid: string, event: VolumeEvent, content: number): void {
     if ((event === 'restored' || event === 'filled') && !this.#newest.has(uid))
       this.#newest.set(uid, { content, atMs: undefined });

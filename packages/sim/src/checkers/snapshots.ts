@@ -28,6 +28,12 @@ export const SNAPSHOT_MOMENT = rule('S5 snapshot-moment', {
   shows: ['clients', 'applies'],
 });
 
+export const REPLICA_RENEWED = rule('S5 replica-renewed', {
+  summary: 'a replica that takes the place of a later round has every write from before that round',
+  broken: 'A replica counts as younger than it is. Look at which round its host compared the volumes with.',
+  shows: ['clients', 'applies'],
+});
+
 export const SNAPSHOT_HELD = rule('S5 snapshot-held', {
   summary: 'a host that the log calls a holder has the whole snapshot on its disk',
   broken: 'The log counts on a copy that does not exist. Look at what the host knew when it reported or deleted it.',
@@ -83,10 +89,13 @@ export class SnapshotChecker implements WorldObserver {
     snapshotsExpired: 0,
     liveCopies: 0,
     snapshotsUsedUp: 0,
+    replicasRenewed: 0,
   };
   readonly #view: DataWorld;
   /** For each pending snapshot, the content of its volumes at its request. */
   readonly #contentAtRequest = new Map<string, ReadonlyMap<string, number>>();
+  /** For each pending snapshot, the true time of its request. */
+  readonly #requestedMs = new Map<string, number>();
   /** Users' snapshots that had a volume before the entry. */
   #userSnapshotsWithVolume = new Set<string>();
 
@@ -142,6 +151,20 @@ export class SnapshotChecker implements WorldObserver {
     this.counts.snapshotsTaken += 1;
   }
 
+  #checkRenewed(id: string, since: string): void {
+    const { history } = this.#view;
+    for (const [uid, content] of this.#contentAtRequest.get(id) ?? []) {
+      const has = history.taken(since)?.contents.get(uid) ?? -1;
+      if (has < content)
+        throw new Violation(
+          REPLICA_RENEWED,
+          `${since} stands for ${id} with volume ${uid} at ${has}, not at ${content}`,
+        );
+    }
+    history.renew(since, this.#requestedMs.get(id) ?? 0);
+    this.counts.replicasRenewed += 1;
+  }
+
   /** Checks that a fetched copy has the same contents as the original. */
   #checkFetched(host: ObservedHost, { id, parts }: Snapshot, contents: ReadonlyMap<string, number>): void {
     for (const { uid } of parts) {
@@ -158,12 +181,14 @@ export class SnapshotChecker implements WorldObserver {
 
   /** An entry was applied. `command` is undefined when it has none. */
   applied(state: ClusterState, changes: readonly ObjectChange[], command: Command | undefined): void {
+    if (command?.type === 'snapshotUnchanged' && changes.length > 0) this.#checkRenewed(command.id, command.since);
     for (const { object, before } of changes) {
       const [was, now] = [before, object].map((one) => (one?.kind === 'snapshot' ? one : undefined));
       if (now !== undefined && was === undefined) this.#checkRequested(state, now, command);
       if (now !== undefined) this.#checkHolders(now, was);
       if (now !== undefined) this.#checkCopy(state, now, was);
-      if (was !== undefined && (now === undefined || now.moment !== undefined)) this.#contentAtRequest.delete(was.id);
+      if (was !== undefined && (now === undefined || now.moment !== undefined))
+        for (const pending of [this.#contentAtRequest, this.#requestedMs]) pending.delete(was.id);
       if (was !== undefined && was.holders.length > 0 && (now?.holders.length ?? 0) === 0)
         this.#checkGone(state, was, command);
       if (before?.kind === 'host' && object === null && this.#view.hasLeft(before.id))
@@ -194,6 +219,7 @@ export class SnapshotChecker implements WorldObserver {
    * created volumes.
    */
   #checkRequested(state: ClusterState, { id, vm, parts, purpose }: Snapshot, command: Command | undefined): void {
+    this.#requestedMs.set(id, this.#view.history.nowMs());
     this.#contentAtRequest.set(
       id,
       new Map(parts.map(({ uid }) => [uid, this.#view.history.newest(uid)?.content ?? 0])),

@@ -21,6 +21,12 @@ export const REPLICA_MUTATIONS: readonly Mutation[] = [
     { find: 'host: host.name, ...(isView && { isView }) }', replace: 'host: host.name }' },
   ),
   bug(
+    'changed-replica-renewed',
+    'a replica is renewed although its host has not found it unchanged',
+    { budget: 10, ...REPLICAS, workload: 'aged-replicas' },
+    { find: 'isUnchanged && since !== undefined && since === failed.unlessSameAs', replace: 'since !== undefined' },
+  ),
+  bug(
     'view-ends-unread',
     'a view ends before the host of its replica has read it',
     { budget: 10, ...REPLICAS, workload: 'aged-replicas' },

@@ -12,6 +12,7 @@ import type { Consistency } from '@n3x/core/model/snapshot/snapshot';
 import type { PoolAbilities } from '@n3x/core/model/volume/pool';
 import type { OpenMirror } from '@n3x/core/ports/mirrors';
 import type { ObservedSnapshot, PartRef, SnapshotAction, SnapshotPort } from '@n3x/core/ports/snapshots';
+import { UNCHANGED } from '@n3x/core/ports/snapshots';
 import type { VolumeOutcome } from '@n3x/core/ports/volumes';
 import type { NodeId } from '@n3x/core/raft/types';
 import { refusal } from './driver-failures.ts';
@@ -208,6 +209,14 @@ export class SimulatedSnapshots {
     return { content: content === (contentAtStart ?? content) ? content : TORN, sizeMib };
   }
 
+  #isUnchanged(action: Action<'take'>): boolean {
+    const earlier = this.#machine.volumes.visible.snapshots.get(action.unlessSameAs ?? '')?.volumes;
+    if (earlier === undefined || this.#takeRefusal(action) !== undefined) return false;
+    return action.volumes.every(
+      (one) => earlier.get(one.uid)?.content === (this.#dataOf(one, undefined)?.content ?? TORN),
+    );
+  }
+
   #isVmRunning(vm: string | undefined): boolean {
     return vm !== undefined && this.#machine.runs(vm);
   }
@@ -225,6 +234,7 @@ export class SimulatedSnapshots {
     yield CLONE_MS;
     if (volumes.failure !== undefined) return volumes.failure;
     if (volumes.visible.snapshots.get(id)?.isWhole === true) return DONE;
+    if (this.#isUnchanged(action)) return refusal(UNCHANGED, 'nothing was written');
     const viewer = vm !== undefined && action.mayStayView === true ? this.#machine.viewer(vm) : undefined;
     if (vm !== undefined && viewer !== undefined)
       return yield* this.#takeView(action, () => this.#machine.viewer(vm) === viewer);

@@ -92,10 +92,10 @@ export async function recordWrites(control: Qmp, disks: readonly NamedDisk[]): P
 }
 
 /** The bitmaps that record the writes to a node. */
-export async function bitmapsOf(control: Qmp, node: string): Promise<{ name: string; granularity: number }[]> {
+export async function bitmapsOf(control: Qmp, node: string) {
   const nodes = await control.execute('query-named-block-nodes', { flat: true });
   const all = nodes.find((one) => one['node-name'] === node)?.['dirty-bitmaps'] ?? [];
-  return all.flatMap(({ name, granularity, recording }) => (recording && name ? { name, granularity } : []));
+  return all.flatMap(({ name, recording, ...facts }) => (recording && name ? { name, ...facts } : []));
 }
 
 /**
@@ -106,19 +106,20 @@ export async function writtenSince(guest: Guest, { name: since, node, bytes }: N
   // QEMU exports only a bitmap that no longer changes, so export a disabled copy of it. Its name begins like that of
   // the bitmap, so that what a crash leaves is removed with that.
   const name = `${since}.${randomBytes(3).toString('hex')}`;
-  const isKnown = await withControl(guest, async (control) => {
-    const { granularity } = (await bitmapsOf(control, node)).find((one) => one.name === since) ?? {};
-    if (granularity === undefined) return false;
+  const state = await withControl(guest, async (control) => {
+    // A transaction first waits for the writes in progress, which set their bits at their end.
+    await control.execute('transaction', { actions: [] });
+    const bitmap = (await bitmapsOf(control, node)).find((one) => one.name === since);
+    if (bitmap === undefined || bitmap.count === 0) return bitmap && 'clean';
     const actions = [
-      { type: 'block-dirty-bitmap-add', data: { node, name, granularity, disabled: true } },
+      { type: 'block-dirty-bitmap-add', data: { node, name, granularity: bitmap.granularity, disabled: true } },
       { type: 'block-dirty-bitmap-merge', data: { node, target: name, bitmaps: [since] } },
     ];
-    // A transaction first waits for the writes in progress, which set their bits at their end.
     await control.execute('transaction', { actions });
     await addExport(control, name, { 'node-name': node, writable: false, bitmaps: [name] });
-    return true;
+    return 'exported';
   });
-  if (!isKnown) return undefined;
+  if (state !== 'exported') return state && [];
   try {
     await using client = await connectToExport(guest, name, name);
     return await client.dirtyRanges(bytes);

@@ -51,7 +51,12 @@ const medium = z.object({
   'node-name': z.string(),
   image: z.object({ 'virtual-size': z.number() }),
 });
-const bitmap = z.object({ name: z.string().optional(), granularity: z.number(), recording: z.boolean() });
+const bitmap = z.object({
+  name: z.string().optional(),
+  granularity: z.number(),
+  count: z.number(),
+  recording: z.boolean(),
+});
 const blockNode = z.object({
   'node-name': z.string(),
   drv: z.string(),

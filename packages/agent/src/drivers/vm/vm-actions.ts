@@ -500,7 +500,8 @@ export class VmActions {
     }
     await detachCopies(this.#context, name);
     await this.#context.supervisor.forget(name);
-    await detachDeclared(this.#declaredHost, name);
+    const { keepingChanges } = await import('./start/adapted-start.ts');
+    await keepingChanges(this.#declaredHost, name, () => detachDeclared(this.#declaredHost, name));
     const attribute = livesOn && (await readGuest(layout, name))?.attribute;
     await layout.remove(name, discard);
     if (livesOn && (await layout.hasDeclared(name, attribute)))

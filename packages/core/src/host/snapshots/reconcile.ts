@@ -12,6 +12,7 @@ import { inForce } from '../../machine/in-force.ts';
 import type { SnapshotCommand } from '../../machine/snapshot/commands.ts';
 import { commonBase, holdersOf, snapshotsOf, sourcesOf, volumesOf } from '../../machine/snapshot/find.ts';
 import { canBeTaken } from '../../machine/snapshot/keeping.ts';
+import { renewableRound } from '../../machine/snapshot/renewal.ts';
 import { replicaPlan } from '../../machine/snapshot/replicas.ts';
 import { holderRecord } from '../../machine/snapshot/snapshot.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
@@ -30,7 +31,13 @@ import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { hotPluggedVolumes } from '../../model/volume/hot-plug.ts';
 import { unusedVolumes } from '../../model/volume/vm-data.ts';
 import { lineOf, type VmVolume } from '../../model/volume/volume.ts';
-import { DISK_FULL, type ObservedSnapshot, type Quiesce, type SnapshotAction } from '../../ports/snapshots.ts';
+import {
+  DISK_FULL,
+  type ObservedSnapshot,
+  type Quiesce,
+  type SnapshotAction,
+  UNCHANGED,
+} from '../../ports/snapshots.ts';
 import { type ActionFailure, failureText } from '../attempts.ts';
 import { isBeforeRecovery, isLostOrUnapplied } from '../lost-future.ts';
 import { type ObservedMirrors, openingToRead } from '../mirrors/content-step.ts';
@@ -54,6 +61,8 @@ export interface SnapshotFailure {
   readonly attempts: number;
   /** Bytes that had been copied when it failed. */
   readonly copiedBytes: number;
+  /** The earlier snapshot that a `take` has named. */
+  readonly unlessSameAs?: string | undefined;
   /** Whether it is time for another attempt. */
   readonly isDue: boolean;
 }
@@ -76,7 +85,9 @@ export interface SnapshotInput {
 /** Result of a reconciliation. */
 export interface SnapshotSteps {
   readonly actions: SnapshotAction[];
-  readonly reports: SnapshotCommand<'snapshotTaken' | 'snapshotFailed' | 'snapshotFetched' | 'snapshotSeen'>[];
+  readonly reports: SnapshotCommand<
+    'snapshotTaken' | 'snapshotUnchanged' | 'snapshotFailed' | 'snapshotFetched' | 'snapshotSeen'
+  >[];
 }
 
 /**
@@ -147,6 +158,40 @@ function quiesceOf(state: ClusterState, { quiesce, purpose }: Snapshot): Quiesce
   return inForce(state, 9) && purpose !== 'replica' && purpose !== 'move' ? 'withAgent' : undefined;
 }
 
+/** `since` is an earlier round, which may make this one needless. */
+function takeAction(
+  { state, hostId }: SnapshotInput,
+  snapshot: Snapshot,
+  volumes: VolumeToTake[],
+  since: string | undefined,
+): SnapshotAction {
+  const { id, parts } = snapshot;
+  const volumesWithVms = parts.flatMap(({ uid }) => volumeOf(state, uid) ?? []);
+  const owner = volumesWithVms.find((one) => one.vm !== undefined)?.vm;
+  const vm = owner?.name;
+  const isUp = owner?.power === 'running' && owner.assignment?.hostId === hostId && owner.status.phase !== 'failed';
+  // The snapshot of a stopped VM comes before its next start.
+  const shouldRun = isUp && snapshot.of?.stopped !== true;
+  // The volumes that the VM's process was started without, and may not have.
+  const late = [
+    ...hotPluggedVolumes(owner ?? {}, owner?.status.bootedRunner),
+    ...unusedVolumes(owner ?? {}).map(({ uid }) => uid),
+  ];
+  const quiesce = quiesceOf(state, snapshot);
+  return {
+    type: 'take',
+    id,
+    volumes,
+    ...(vm === undefined ? {} : { vm }),
+    ...(quiesce && { quiesce }),
+    ...(shouldRun && { shouldRun }),
+    ...(mayStayView(state, snapshot) && { mayStayView: true }),
+    ...(snapshot.purpose === 'backup' && volumes.some(({ declared }) => declared?.isShared) && { withShared: true }),
+    ...(since !== undefined && { unlessSameAs: since }),
+    ...(late.length > 0 && { late }),
+  };
+}
+
 /** Adds the step for a pending snapshot: the action that takes it, or the report of its result. */
 function addTakeStep(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSteps) {
   const { state, hostId, observed, running, trouble } = input;
@@ -156,6 +201,8 @@ function addTakeStep(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSt
   const moment = observed.get(id)?.isWhole === true ? observed.get(id)?.moment : undefined;
   const failed = trouble(id);
   const [wrongDisk] = parts.flatMap(({ uid }) => input.wrongDisk?.(uid) ?? []);
+  const since = renewableRound(state, snapshot)?.id;
+  const isUnchanged = failed?.failure.reason === UNCHANGED;
   if (moment !== undefined) {
     const { used, isView } = observed.get(id) ?? {};
     steps.reports.push({
@@ -168,7 +215,9 @@ function addTakeStep(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSt
     });
   } else if (wrongDisk !== undefined) {
     steps.reports.push({ type: 'snapshotFailed', hostId, id, failure: wrongDisk.slice(0, 256) });
-  } else if (failed?.type === 'take') {
+  } else if (isUnchanged && since !== undefined && since === failed.unlessSameAs) {
+    steps.reports.push({ type: 'snapshotUnchanged', hostId, id, since });
+  } else if (failed?.type === 'take' && !isUnchanged) {
     // A retry would capture a later point in time, so the requester decides about it.
     steps.reports.push({ type: 'snapshotFailed', hostId, id, failure: failureText(failed.failure) });
   } else if (observed.get(id)?.isView === true && snapshot.purpose !== 'backup') {
@@ -178,29 +227,7 @@ function addTakeStep(input: SnapshotInput, snapshot: Snapshot, steps: SnapshotSt
     const volumes = volumesToTake(input, snapshot);
     if (typeof volumes === 'string') steps.reports.push({ type: 'snapshotFailed', hostId, id, failure: volumes });
     if (!Array.isArray(volumes)) return;
-    const volumesWithVms = parts.flatMap(({ uid }) => volumeOf(state, uid) ?? []);
-    const owner = volumesWithVms.find((one) => one.vm !== undefined)?.vm;
-    const vm = owner?.name;
-    const isUp = owner?.power === 'running' && owner.assignment?.hostId === hostId && owner.status.phase !== 'failed';
-    // The snapshot of a stopped VM comes before its next start.
-    const shouldRun = isUp && snapshot.of?.stopped !== true;
-    // The volumes that the VM's process was started without, and may not have.
-    const late = [
-      ...hotPluggedVolumes(owner ?? {}, owner?.status.bootedRunner),
-      ...unusedVolumes(owner ?? {}).map(({ uid }) => uid),
-    ];
-    const quiesce = quiesceOf(state, snapshot);
-    steps.actions.push({
-      type: 'take',
-      id,
-      volumes,
-      ...(vm === undefined ? {} : { vm }),
-      ...(quiesce && { quiesce }),
-      ...(shouldRun && { shouldRun }),
-      ...(mayStayView(state, snapshot) && { mayStayView: true }),
-      ...(snapshot.purpose === 'backup' && volumes.some(({ declared }) => declared?.isShared) && { withShared: true }),
-      ...(late.length > 0 && { late }),
-    });
+    steps.actions.push(takeAction(input, snapshot, volumes, since));
   }
 }
 

@@ -3,7 +3,7 @@
 import type { ClusterState } from '../../machine/state/state.ts';
 import type { DriverOutcome } from '../../ports/driver.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
-import type { ObservedSnapshot, SnapshotAction } from '../../ports/snapshots.ts';
+import { type ObservedSnapshot, type SnapshotAction, UNCHANGED } from '../../ports/snapshots.ts';
 import { Attempts } from '../attempts.ts';
 import { isOwnMark, ownMarks } from '../marks.ts';
 import { MirrorWorker } from '../mirrors/worker.ts';
@@ -49,8 +49,10 @@ export class SnapshotWorker extends Worker<'snapshots', SnapshotAction> {
       return;
     }
     const copiedBytes = this.#observed.get(id)?.copiedBytes ?? 0;
-    this.#attempts.record(id, type, nowMs, { type, failure: outcome, copiedBytes });
+    const unlessSameAs = action.type === 'take' ? action.unlessSameAs : undefined;
+    this.#attempts.record(id, type, nowMs, { type, failure: outcome, copiedBytes, unlessSameAs });
     const { reason, message } = outcome;
+    if (reason === UNCHANGED) return;
     this.host.ports.journal.log('warn', 'host.snapshotFailed', { snapshot: id, action: type, reason, message });
   }
 

@@ -103,6 +103,8 @@ export const SNAPSHOT_COMMANDS = [
       .max(16)
       .optional(),
   }),
+  /** The host takes no round of a replica, because nothing was written since the earlier round `since`. */
+  z.strictObject({ type: z.literal('snapshotUnchanged'), hostId, id, since: id }),
   /** The host cannot take a snapshot. */
   z.strictObject({ type: z.literal('snapshotFailed'), hostId, id, failure: z.string().max(256) }),
   /**

@@ -1,8 +1,10 @@
 /** Registers the commands, rules and invariants of snapshots and replicas. */
+
 import { kind } from '../kind.ts';
 import { SNAPSHOT_COMMANDS } from './commands.ts';
 import { applyVmReplicate, applyVmUseReplica } from './failover.ts';
 import { checkSnapshots } from './invariants.ts';
+import { applySnapshotUnchanged } from './renewal.ts';
 import { applySnapshotDue, applyVmSnapshot, applyVolumeSnapshot } from './request.ts';
 import { applyVmRestore, applyVmStoppedForRestore, applyVolumeRestore } from './restore-running.ts';
 import {
@@ -30,6 +32,7 @@ export const SNAPSHOT = kind({
     snapshotExpire: { needs: 'server', apply: applySnapshotExpire },
     snapshotSpread: { needs: 'server', apply: applySnapshotSpread },
     snapshotTaken: { needs: 'host', apply: applySnapshotTaken },
+    snapshotUnchanged: { since: 9, needs: 'host', apply: applySnapshotUnchanged },
     snapshotFailed: { needs: 'host', apply: applySnapshotFailed },
     snapshotFetched: { needs: 'host', apply: applySnapshotFetched },
     snapshotSeen: { needs: 'host', apply: applySnapshotSeen },

@@ -35,6 +35,12 @@ const COMMANDS: readonly Move[] = [
   (lab, pick) => ({ type: 'snapshotDelete', id: snapshot(lab, pick) }),
   (lab, pick) => ({ type: 'snapshotExpire', id: snapshot(lab, pick) }),
   (lab, pick) => ({ type: 'snapshotFailed', hostId: pick([1, 2]) ?? 1, id: snapshot(lab, pick), failure: 'DiskFull' }),
+  (lab, pick) => ({
+    type: 'snapshotUnchanged',
+    hostId: pick([1, 2]) ?? 1,
+    id: snapshot(lab, pick),
+    since: snapshot(lab, pick),
+  }),
   (lab, pick) => ({ type: 'vmRestore', name: 'db', snapshot: snapshot(lab, pick) }),
   (lab, pick) => ({ type: 'volumeRestore', uid: volume(lab, pick), snapshot: snapshot(lab, pick) }),
   (lab, pick) => ({ type: 'volumeRestore', uid: volume(lab, pick), snapshot: snapshot(lab, pick), as: 'copy' }),

@@ -129,7 +129,7 @@ export const snapshotSchema = z.strictObject({
   /** The host that takes it. */
   hostId: z.int().min(1),
   quiesce: quiesceSchema,
-  /** Wall clock of the request. The snapshot has everything that was written before. */
+  /** Wall clock of the request, or of the last one that has renewed it. It has everything that was written before. */
   atMs: z.number(),
   moment: momentSchema.optional(),
   /** Why it could not be taken. */

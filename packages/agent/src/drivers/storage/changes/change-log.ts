@@ -142,6 +142,18 @@ export class ChangeLog {
     });
   }
 
+  /** Call this before n3x renames a stopped guest's image, or one of its names. The result keeps the log valid afterwards. */
+  async beforeRenaming(): Promise<() => Promise<void>> {
+    const identity = await identityOfImage(this.#directory);
+    const log = await this.#inTurn(() => this.#current());
+    return () =>
+      this.#inTurn(async () => {
+        const state = log && (await fingerprint(this.#directory));
+        if (log && state && state !== log.state && identity === (await identityOfImage(this.#directory)))
+          await this.#write({ ...log, state });
+      });
+  }
+
   /** Replaces the log. `state` is a fingerprint, or the name under which a bitmap continues the marks. */
   replace(log: Log): Promise<void> {
     return this.#inTurn(() => this.#writeSynced(log));

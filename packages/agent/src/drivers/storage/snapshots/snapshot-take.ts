@@ -7,7 +7,7 @@ import { assert } from '@n3x/core/base/assert';
 import type { Moment } from '@n3x/core/model/snapshot/snapshot';
 import { TPM_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
-import type { SnapshotAction } from '@n3x/core/ports/snapshots';
+import { type SnapshotAction, UNCHANGED } from '@n3x/core/ports/snapshots';
 import { open } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { findDisk, noDrive } from '../../guests/guest-disks.ts';
@@ -26,6 +26,7 @@ import { FolderCapture, NoFileSystemSnapshot } from './folder-capture.ts';
 import { type LiveCopies, stoppedDuringCopy } from './live-copies.ts';
 import { MirrorSource } from './mirror-source.ts';
 import type { SnapshotStore } from './snapshot-store.ts';
+import { isUnchanged } from './unchanged.ts';
 import { drivesToView, filesToView, isDiskFile, isFirmwareVolume } from './view-choice.ts';
 import { type Drive, type ViewedPart, ViewedVolumes } from './viewed-volumes.ts';
 import { VolumeView, volumeFingerprint } from './volume-view.ts';
@@ -117,6 +118,8 @@ interface Parts {
 
 /** Performs a `take`. Rejects with a `DriverFailure` or a system error, and then leaves nothing. */
 export async function takeSnapshot(context: TakeContext, action: TakeAction, copying: Copying): Promise<void> {
+  if (await isUnchanged(context, action).catch(() => false))
+    throw new DriverFailure(UNCHANGED, 'nothing was written since the last snapshot', false);
   await attempt(context, action, copying, false).catch((error: unknown) => {
     if (!(error instanceof NoFileSystemSnapshot)) throw error;
     return attempt(context, action, copying, true);

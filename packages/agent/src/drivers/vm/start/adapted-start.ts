@@ -19,6 +19,7 @@ import { DirectoryPool } from '../../storage/pools/directory-pool.ts';
 import { isDiskFile } from '../../storage/snapshots/view-choice.ts';
 import type { FoundVolume } from '../../storage/volumes/volume-data.ts';
 import type { VolumeStore } from '../../storage/volumes/volume-store.ts';
+import { volumeUidsOf } from '../used-volumes.ts';
 import { planServing } from './storage-daemon.ts';
 
 const KEEPER = scriptText(new URL('keeper.pl', import.meta.url));
@@ -81,6 +82,24 @@ export async function adaptStart(host: Host, vm: DriverVm, runner: string, isArr
 
 function unlessFull(error: unknown): void {
   if (!isFull(error)) throw error;
+}
+
+/** Runs `detach`, which takes the volumes from a VM that leaves. They keep their changes, although its directory goes. */
+export async function keepingChanges(
+  { layout, store }: Host,
+  name: string,
+  detach: () => Promise<void>,
+): Promise<void> {
+  const steps: (() => Promise<void>)[] = [];
+  const prepare = async (uid: string, pool: string): Promise<void> => {
+    const found = await store.find({ uid, pool });
+    if (found !== undefined && isDiskFile(found)) steps.push(await new ChangeLog(found.directory).beforeRenaming());
+  };
+  // Without its changes, the next backup and replica compare all data.
+  const uids = await volumeUidsOf(layout, name).catch(() => []);
+  await Promise.allSettled(uids.flatMap((uid) => store.pools.map((pool) => prepare(uid, pool.name))));
+  await detach();
+  await Promise.allSettled(steps.map((step) => step()));
 }
 
 /** Saves the changes of a guest that has crashed or shut down, while its process runs on. A kill would lose them. */
