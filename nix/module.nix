@@ -136,7 +136,9 @@ let
       )
       # Takes the snapshots of folders on btrfs and ZFS.
       ++ config.system.fsPackages or [ ]
-      ++ cfg.extraPackages;
+      ++ cfg.extraPackages
+      # Serves disks to cloud-hypervisor. A QEMU among the extra packages has the same programs, and comes first.
+      ++ [ pkgs.qemu-utils ];
       environment =
         # The Nix daemon fetches no flakes. Its client does, and n3xd starts that.
         lib.mapAttrs (_: mkDefault) config.networking.proxy.envVars
