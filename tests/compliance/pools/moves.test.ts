@@ -82,7 +82,7 @@ async function hostOf(t: Test, first = 'slow', name = 'data') {
       return guest;
     },
     async startServed(): Promise<DiskGuest> {
-      guest = await keptGuest(fast, store, [volume(first)], 'cloud-hypervisor');
+      guest = await keptGuest(fast, store, [{ ...volume(first), writer: 0 }], 'cloud-hypervisor');
       return guest;
     },
     /** One more write, which is not aligned with the blocks of a copy. */

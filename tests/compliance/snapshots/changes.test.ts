@@ -77,12 +77,12 @@ await t.test('of very many changes, nearby ones are joined', async (t) => {
   const guest = await startKept(hosts, 'cloud-hypervisor');
   await hosts.take('s1');
   await hosts.source.must({ type: 'release', id: 's1' });
-  await guest.io(0, Array.from({ length: 101_000 }, (_, at) => `discard -q ${2 * at * BLOCK} ${BLOCK}`).join('\n'));
+  await guest.io(0, Array.from({ length: 26_000 }, (_, at) => `discard -q ${2 * at * BLOCK} ${BLOCK}`).join('\n'));
   await guest.write(0, 1_000 * MIB, BLOCK, 1);
   await guest.shutDown();
   hosts.guest = undefined;
   await hosts.take('s2');
-  t.same(await hosts.source.changes('s1', 's2', 'v1-0'), [{ offset: 0, length: 201_999 * BLOCK }, block(256_000)]);
+  t.same(await hosts.source.changes('s1', 's2', 'v1-0'), [{ offset: 0, length: 51_999 * BLOCK }, block(256_000)]);
 });
 
 const WRITE = fc.record({

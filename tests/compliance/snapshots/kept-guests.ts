@@ -11,8 +11,7 @@ import { endStorageDaemon } from '@n3x/agent/drivers/microvm/storage-daemon';
 import { request } from '@n3x/agent/drivers/qmp/request';
 import type { VolumeStore } from '@n3x/agent/drivers/storage/volumes/volume-store';
 import { adaptStart } from '@n3x/agent/drivers/vm/start/adapted-start';
-import type { HostVolume } from '@n3x/core/model/volume/volume';
-import type { DriverVm } from '@n3x/core/ports/driver';
+import type { AttachedVolume } from '@n3x/core/model/volume/volume';
 import { until } from '../../e2e/until.ts';
 import { tool } from '../pools/loop-disk.ts';
 import { UNPRIVILEGED, type ViewHosts } from './view-hosts.ts';
@@ -86,7 +85,7 @@ export async function startKept(hosts: ViewHosts, hypervisor: Hypervisor): Promi
 export async function keptGuest(
   root: string,
   store: VolumeStore,
-  volumes: readonly HostVolume[],
+  volumes: readonly AttachedVolume[],
   hypervisor: Hypervisor,
 ) {
   const images = volumes.map(({ pool, uid }) => join(store.pool(pool), uid, 'volume.img'));
@@ -103,7 +102,7 @@ export async function keptGuest(
   await chmod(join(runner, 'bin/microvm-run'), 0o755);
   await writeFile(join(runner, 'share/microvm/hypervisor'), hypervisor);
   const layout = new Layout({ stateDir: join(root, 'vms'), gcrootsDir: join(root, 'roots'), owner: undefined });
-  const vm = { name: 'db', volumes } as unknown as DriverVm;
+  const vm = { name: 'db', volumes };
   await adaptStart({ layout, store }, vm, runner, false);
   const words = [...UNPRIVILEGED, ...(await startCommand(layout, 'db', join(runner, 'bin/microvm-run')))];
   const guest = await (hypervisor === 'qemu' ? diskGuestIn : servedGuest)(layout.directory('db'), words);

@@ -98,8 +98,8 @@ export const BACKUP_MUTATIONS: readonly Mutation[] = [
     replace: 'slices !== undefined && backup !== undefined',
   }),
   bug('base-of-other-target', "a backup reads the changes since another target's last backup", BACKUPS, {
-    find: "base: state.table('snapshot').get(good.base) };",
-    replace: "base: state.table('snapshot').get(state.vm(manifest.name)?.backups?.good[0]?.base) };",
+    find: "base: state.table('snapshot').get(good.base),",
+    replace: "base: state.table('snapshot').get(state.vm(manifest.name)?.backups?.good[0]?.base),",
   }),
   bug('restore-ends-early', 'a restore ends before the log knows its volumes', BACKUPS, {
     find: "if (volumes.some(({ origin }) => origin?.type === 'outside')) return reportWait(volumes, last);",

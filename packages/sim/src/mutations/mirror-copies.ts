@@ -18,7 +18,7 @@ export const MIRROR_COPY_MUTATIONS: readonly Mutation[] = [
   }),
   bug('running-mirror-read-as-idle', 'a mirror is read without QEMU while its guest writes', COPIES, {
     file: 'host/snapshots/reconcile',
-    find: '...(vm === undefined ? {} : { vm }),\n      ...(quiesce && { quiesce }),\n      ...(shouldRun && { shouldRun }),',
+    find: '...(vm === undefined ? {} : { vm }),\n    ...(quiesce && { quiesce }),\n    ...(shouldRun && { shouldRun }),',
     replace: '',
   }),
 ];

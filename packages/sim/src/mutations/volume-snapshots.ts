@@ -10,7 +10,7 @@ export const VOLUME_SNAPSHOT_MUTATIONS: readonly Mutation[] = [
     'guest-not-paused',
     'a host does not pause the guest while it takes a snapshot',
     { budget: 40, ...SNAPSHOTS },
-    { find: '...(vm === undefined ? {} : { vm }),\n      ...(quiesce', replace: '...(quiesce' },
+    { find: '...(vm === undefined ? {} : { vm }),\n    ...(quiesce', replace: '...(quiesce' },
   ),
   bug(
     'part-counts-as-whole',

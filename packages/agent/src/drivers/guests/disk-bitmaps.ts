@@ -82,6 +82,11 @@ export async function supportsViews(control: Qmp): Promise<boolean> {
   return ((await unlessRefused(control.execute('query-iothreads'))) ?? []).length === 0;
 }
 
+/** Waits for the requests in progress. Each transaction begins with that. */
+export async function drain(control: Qmp): Promise<void> {
+  await control.execute('transaction', { actions: [] });
+}
+
 /** Starts a bitmap with each name. */
 export async function recordWrites(control: Qmp, disks: readonly NamedDisk[]): Promise<void> {
   const actions = disks.map(({ name, node, bytes }) => {
@@ -107,8 +112,8 @@ export async function writtenSince(guest: Guest, { name: since, node, bytes }: N
   // the bitmap, so that what a crash leaves is removed with that.
   const name = `${since}.${randomBytes(3).toString('hex')}`;
   const state = await withControl(guest, async (control) => {
-    // A transaction first waits for the writes in progress, which set their bits at their end.
-    await control.execute('transaction', { actions: [] });
+    // A write sets its bits at its end.
+    await drain(control);
     const bitmap = (await bitmapsOf(control, node)).find((one) => one.name === since);
     if (bitmap === undefined || bitmap.count === 0) return bitmap && 'clean';
     const actions = [

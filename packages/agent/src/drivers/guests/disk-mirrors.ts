@@ -18,7 +18,7 @@ import type { Result } from '../qmp/commands.ts';
 import type { Qmp } from '../qmp/qmp.ts';
 import { unlessRefused } from '../qmp/request.ts';
 import { hasFlaw } from '../qmp/versions.ts';
-import { endRecords, recordWrites } from './disk-bitmaps.ts';
+import { drain, endRecords, recordWrites } from './disk-bitmaps.ts';
 import { isOutlet, outletOf, passingNode } from './disk-filters.ts';
 import { endViews } from './disk-views.ts';
 import { type Drive, findDisk, noDrive } from './guest-disks.ts';
@@ -88,9 +88,9 @@ export interface Successor {
 }
 
 /** Runs `work` with a connection to QEMU or the storage daemon, while the guest is paused and has no request in progress. */
-export function whileIdle(guest: RunningGuest, work: (control: Qmp) => Promise<void>): Promise<number> {
+function whileIdle(guest: RunningGuest, work: (control: Qmp) => Promise<void>): Promise<number> {
   const drained = async (control: Qmp): Promise<void> => {
-    await control.execute('transaction', { actions: [] });
+    await drain(control);
     await work(control);
   };
   return whilePaused(guest, (control) => (control === undefined ? withControl(guest, drained) : work(control)));

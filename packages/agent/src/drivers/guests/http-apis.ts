@@ -69,6 +69,19 @@ export async function isPausedAt(lines: LineSocket, api: HttpApi, timeoutMs: num
   return descriptionSchema.parse(parseJson(await askApi(lines, api.describe, timeoutMs))).state === 'Paused';
 }
 
+/** Pauses or resumes the guest of a process with such an API, unless it is in that state. */
+export async function setPaused(
+  pid: number,
+  isPaused: boolean,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  await withApi(pid, signal, async (lines, api) => {
+    if ((await isPausedAt(lines, api, timeoutMs)) !== isPaused)
+      await askApi(lines, isPaused ? api.pause : api.resume, timeoutMs);
+  });
+}
+
 /** Runs `work` with a connection to the API of a process. Undefined if that has none. */
 export async function withApi<T>(
   pid: number,

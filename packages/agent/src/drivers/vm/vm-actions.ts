@@ -50,7 +50,7 @@ import { forgetLostLease } from './supervise/run-end.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
 import { unitOf } from './supervise/systemd-supervisor.ts';
 import type { Switches } from './switch/switches.ts';
-import { unlinkOthers } from './used-volumes.ts';
+import { unlinkOthers, volumeUidsOf } from './used-volumes.ts';
 
 /** The VM's addresses, in its state directory. For tools that configure a guest that n3x does not configure. */
 export const ADDRESSES = 'addresses.json';
@@ -303,6 +303,7 @@ export class VmActions {
     const running = await supervisorOf(marker).inspect(name, marker);
     if (running === undefined) return;
     await volumes.attach(action, (image) => layout.path(name, image));
+    await (await import('./start/adapted-start.ts')).abandonChanges(this.#declaredHost, action);
     const support = await (await import('./start-io.ts')).volumeSupport(this.#context, name, action.volumes);
     await (await import('./boot/plug.ts')).plugDisks(action, running.pid, support);
   }
@@ -501,7 +502,9 @@ export class VmActions {
     await detachCopies(this.#context, name);
     await this.#context.supervisor.forget(name);
     const { keepingChanges } = await import('./start/adapted-start.ts');
-    await keepingChanges(this.#declaredHost, name, () => detachDeclared(this.#declaredHost, name));
+    await keepingChanges(this.#declaredHost, await volumeUidsOf(layout, name), () =>
+      detachDeclared(this.#declaredHost, name),
+    );
     const attribute = livesOn && (await readGuest(layout, name))?.attribute;
     await layout.remove(name, discard);
     if (livesOn && (await layout.hasDeclared(name, attribute)))

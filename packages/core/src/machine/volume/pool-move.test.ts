@@ -38,10 +38,10 @@ t.test('what cannot work is refused with a way out', async (t) => {
   t.match(said(cluster.ask()), /its host n1 is unreachable/);
 
   const volumes = [{ name: 'data', sizeMib: 100 }];
-  const other = new TwoPools({ source: { kind: 'inline', hypervisor: 'cloud-hypervisor', volumes } });
+  const other = new TwoPools({ source: { kind: 'inline', hypervisor: 'firecracker', volumes } });
   t.match(
     said(other.ask()),
-    /cloud-hypervisor cannot move the disk of a running VM: first run `n3xctl vm stop db --wait`$/,
+    /firecracker cannot move the disk of a running VM: first run `n3xctl vm stop db --wait`$/,
   );
   other.stop();
   t.equal(said(other.ask()), 'ok');

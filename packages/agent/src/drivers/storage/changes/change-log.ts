@@ -21,7 +21,7 @@ import { type Marks, packedMarksSchema, packForFile, unpack } from './marks.ts';
 const LOG_FILE = 'changes.json';
 /** The bitmaps of a guest that has ended, in the directory of its VM. */
 export const SAVED_FILE = 'n3x-changes';
-const SAVED_BYTES_MAX = 64 * 1_048_576;
+const SAVED_BYTES_MAX = 8 * 1_048_576;
 /** What begins the name of a mark's bitmap, and that of a bitmap which has recorded since a state of the image. */
 export const BITMAP_OF = { mark: 'n3x-mark-', state: 'n3x-from-' } as const;
 /** The state of a copy that is about to become the volume. */
@@ -35,7 +35,7 @@ const logSchema = z.object({
   saved: z.string().optional(),
 });
 /** The bitmaps of each disk, by the fingerprint that its image had at the end. */
-const savedSchema = z.record(z.string(), packedMarksSchema);
+const savedSchema = z.custom<Record<string, unknown>>((saved) => typeof saved === 'object' && saved !== null);
 
 interface Log {
   readonly state: string;
@@ -59,6 +59,12 @@ export async function fingerprint(directory: string): Promise<string> {
 export async function identityOfImage(directory: string): Promise<string> {
   const { ino, size, mtimeNs } = await stat(join(directory, IMAGE_FILE), { bigint: true });
   return `${ino}-${size}-${mtimeNs}`;
+}
+
+/** Call this before relying on a fingerprint or an identity. A power cut could keep that, and lose data. */
+export async function syncImage(directory: string): Promise<void> {
+  await using image = await open(join(directory, IMAGE_FILE), 'r');
+  await image.sync();
 }
 
 /** Joins the marks of a log with the bitmaps of the guest that ran after it. `read` may find that one is gone. */
@@ -85,7 +91,7 @@ export async function joinBitmaps(
 async function readSaved(path: string, state: string): Promise<Marks | undefined> {
   await using file = await unlessRefused(unlessMissing(openRegular(path)));
   const text = file && (await readPart(file, 0, SAVED_BYTES_MAX)).toString();
-  const bitmaps = savedSchema.safeParse(parseJson(text ?? '')).data?.[state];
+  const bitmaps = packedMarksSchema.safeParse(savedSchema.safeParse(parseJson(text ?? '')).data?.[state]).data;
   return bitmaps && unpack(bitmaps);
 }
 
@@ -193,10 +199,8 @@ export class ChangeLog {
     return { ...log, state, marks };
   }
 
-  /** A power cut must not take data from an image whose fingerprint stays. */
   async #writeSynced(log: Log): Promise<void> {
-    await using image = await open(join(this.#directory, IMAGE_FILE), 'r');
-    await image.sync();
+    await syncImage(this.#directory);
     await this.#write(log);
   }
 

@@ -8,14 +8,20 @@ import type { ByteRange } from '../pools/pool-driver.ts';
 
 /** Maximum number of marks that a volume keeps across a stop or a move. */
 const MARKS_MAX = 24;
-/** Maximum number of ranges of one mark on a disk, and of all marks in a message. */
-const RANGES_MAX = { stored: 100_000, sent: 24_000 };
+/** Maximum number of ranges of one mark in a file, and of all marks in a message. */
+const RANGES_MAX = 25_000;
 
 /** The ranges that have changed since each mark, by its name. */
 export type Marks = ReadonlyMap<string, readonly ByteRange[]>;
 
 /** Marks as JSON. A list has an offset and a length for each range. */
-export const packedMarksSchema = z.record(z.string().max(200), z.array(z.int().min(0)));
+export const packedMarksSchema = z.custom<Record<string, number[]>>((marks) => {
+  // The VMs' user writes some of these, and a schema for each number would describe each wrong one.
+  const lists: unknown[] = typeof marks === 'object' && marks !== null ? Object.values(marks) : [undefined];
+  const isList = (list: unknown) =>
+    Array.isArray(list) && list.length <= 2 * RANGES_MAX && list.every((one) => Number.isSafeInteger(one) && one >= 0);
+  return lists.length <= 4 * MARKS_MAX && lists.every(isList);
+});
 export type PackedMarks = z.infer<typeof packedMarksSchema>;
 
 /** What a mark says about its moment. */
@@ -65,12 +71,12 @@ function pack(marks: Marks, rangesMax: (marks: number) => number): PackedMarks {
 
 /** Packs the newest marks for a file. Where they have too many ranges, nearby ones are joined. */
 export function packForFile(marks: Marks): PackedMarks {
-  return pack(marks, () => RANGES_MAX.stored);
+  return pack(marks, () => RANGES_MAX);
 }
 
 /** Like {@link packForFile}, for a message that has the marks of so many volumes. */
 export function packForMessage(marks: Marks, volumes = 1): PackedMarks {
-  return pack(marks, (count) => RANGES_MAX.sent / count / volumes);
+  return pack(marks, (count) => RANGES_MAX / count / volumes);
 }
 
 export function unpack(packed: PackedMarks): Marks {

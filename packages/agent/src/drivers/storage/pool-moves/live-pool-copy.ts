@@ -12,6 +12,7 @@ import { exists, readJsonFile } from '../../../base/files.ts';
 import { replaceLink } from '../../../base/guarded-files.ts';
 import { processIdentity } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
+import { drain } from '../../guests/disk-bitmaps.ts';
 import {
   areJobsReady,
   type MirrorJob,
@@ -21,14 +22,13 @@ import {
   SUCCESSOR_PREFIX,
   type Successor,
   startSuccessor,
-  whileIdle,
 } from '../../guests/disk-mirrors.ts';
 import { switchDisk } from '../../guests/disk-switch.ts';
 import { announceSize, findDisk } from '../../guests/guest-disks.ts';
 import { withControl } from '../../guests/guest-pause.ts';
-import type { RunningGuest } from '../../guests/running-guests.ts';
+import { isPausedAt, setPaused, withApi } from '../../guests/http-apis.ts';
+import { PAUSES, type RunningGuest } from '../../guests/running-guests.ts';
 import { imageSupport, whyNoIoUring } from '../../host/io-support.ts';
-import type { Qmp } from '../../qmp/qmp.ts';
 import { unlessRefused } from '../../qmp/request.ts';
 import { hasFlaw } from '../../qmp/versions.ts';
 import { COPY_FILE } from '../copy/copy-store.ts';
@@ -53,6 +53,7 @@ const BACKLOG_BYTES = 8 * 1_048_576;
  * ms.
  */
 const STUCK_MS = 60_000;
+const API_TIMEOUT_MS = 30_000;
 /** A mirror job writes up to this much at a time (its default `buf-size`), so it can fail while a little space is left. */
 const JOB_BUFFER_BYTES = 16 * 1_048_576;
 
@@ -95,6 +96,7 @@ export async function settleSwitch(directory: string): Promise<void> {
     const resumes = record.resumes || (await unlessRefused(control.runState())) === 'running';
     await switchDisk(control, 'job-cancel', { ...record, resumes });
   });
+  if (record.resumes) await setPaused(record.pid, false, API_TIMEOUT_MS);
   await cleanUpSwitch(record);
 }
 
@@ -223,15 +225,20 @@ export class LivePoolCopy {
       await using file = await open(path, 'r');
       await file.datasync();
     }
-    const isQemu = this.#guest.hypervisor === 'qemu';
-    const record = { ...names, resumes: false };
-    const pivot = async (control: Qmp): Promise<void> => {
-      if (!(await areJobsReady(control, 1))) throw new Error('its job is not ready');
-      record.resumes = isQemu && (await control.runState()) === 'running';
-      await writeFileAtomically(join(target.directory, SWITCH_FILE), `${JSON.stringify(record)}\n`, 0o644);
-      await switchDisk(control, 'job-complete', record);
-    };
-    await (isQemu ? withControl : whileIdle)(this.#guest, pivot);
+    // The script pauses and resumes a guest of QEMU. Any other is resumed only once the script has succeeded.
+    const pivot = () =>
+      withControl(this.#guest, async (control) => {
+        if (!(await areJobsReady(control, 1))) throw new Error('its job is not ready');
+        const isPaused = await withApi(pid, undefined, (lines, api) => isPausedAt(lines, api, API_TIMEOUT_MS));
+        const written = { ...names, resumes: !(isPaused ?? (await control.runState()) !== 'running') };
+        await writeFileAtomically(join(target.directory, SWITCH_FILE), `${JSON.stringify(written)}\n`, 0o644);
+        await setPaused(pid, true, API_TIMEOUT_MS);
+        await drain(control);
+        await switchDisk(control, 'job-complete', written);
+        if (written.resumes) await setPaused(pid, false, API_TIMEOUT_MS);
+        return written;
+      });
+    const record = await PAUSES.run(String(pid), pivot);
     await cleanUpSwitch(record);
     if (await exists(target.directory)) throw new Error('QEMU did not finish its job');
   }

@@ -10,7 +10,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import type { PartRef } from '@n3x/core/ports/snapshots';
 import type { NodeId } from '@n3x/core/raft/types';
 import type { Pace } from '../../../base/pace.ts';
-import { identityOfImage } from '../changes/change-log.ts';
+import { identityOfImage, syncImage } from '../changes/change-log.ts';
 import { packForMessage, withDeparture } from '../changes/marks.ts';
 import { baseOf } from '../changes/sent-base.ts';
 import { TrackedDisk } from '../changes/tracked-disk.ts';
@@ -95,6 +95,7 @@ async function pastOf({ directory, driver, fsType, bytes }: FoundVolume, cluster
   if (fsType === 'folder' || !(driver instanceof DirectoryPool)) return undefined;
   const disk = TrackedDisk.atRest(directory);
   const marks = await disk.marks().catch(() => new Map());
+  await syncImage(directory);
   const departed = withDeparture(marks, cluster, await identityOfImage(directory), bytes);
   return { history: disk.history(cluster), marks: packForMessage(departed) };
 }
@@ -202,7 +203,7 @@ export class VolumeServer {
       // A VM that starts here meanwhile may write between two reads, which makes the sent data inconsistent. So the
       // epoch must stay the same.
       const authorize = () => this.#allowedVolume(readerId, image, epoch);
-      const { history, marks } = (await pastOf(found, this.#options.store.cluster)) ?? {};
+      const { history, marks } = (await channel.during(pastOf(found, this.#options.store.cluster))) ?? {};
       sending = {
         ...this.#sending(channel, { ...(await readable(found)), history }, authorize),
         marks,

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { headroomIn } from '@n3x/core/model/volume/headroom';
 import { discard } from '../../../base/guarded-files.ts';
-import { askApi, isPausedAt, withApi } from '../../guests/http-apis.ts';
+import { askApi, isPausedAt, setPaused, withApi } from '../../guests/http-apis.ts';
 import { noteFile, PAUSES } from '../../guests/running-guests.ts';
 import type { Layout } from '../../microvm/layout.ts';
 import type { Gauge } from './guest-rooms.ts';
@@ -96,9 +96,7 @@ export class RoomGuard {
 
   async #resumeGuest(): Promise<void> {
     const { name, pid, layout, onChange } = this.#options;
-    await withApi(pid, this.#abort.signal, async (lines, api) => {
-      if (await isPausedAt(lines, api, ANSWER_TIMEOUT_MS)) await askApi(lines, api.resume, ANSWER_TIMEOUT_MS);
-    });
+    await setPaused(pid, false, ANSWER_TIMEOUT_MS, this.#abort.signal);
     await discard(layout.path(name, NOTE));
     this.pause = undefined;
     onChange();

@@ -2,7 +2,6 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
-import type { DriverVm } from '@n3x/core/ports/driver';
 import t, { type Test } from 'tap';
 import { exec } from '../../../base/exec.ts';
 import { scratch } from '../../../base/test-scratch.ts';
@@ -24,22 +23,25 @@ async function outputOf(t: Test, script: string, started?: string): Promise<stri
   const layout = new Layout({ stateDir: join(root, "the VMs' $HOME"), gcrootsDir: root, owner: undefined });
   const store = new VolumeStore({ pools: [], exec, own: async () => undefined });
   const runner = await runnerOf(join(root, 'runner'), script);
-  await adaptStart({ layout, store }, { name: 'web' } as DriverVm, runner, false);
+  await adaptStart({ layout, store }, { name: 'web' }, runner, false);
   const program = join(started === undefined ? runner : await runnerOf(join(root, 'new'), started), 'bin/microvm-run');
   const [first = '', ...words] = await startCommand(layout, 'web', program);
   const input = Readable.from(['typed\n']);
-  const { stdout, stderr } = await exec(['sh', '-c', '{ cat; sleep 1; } | "$@"', 'sh', first, ...words], {
-    timeoutMs: 60_000,
-    input,
-  });
+  const { stdout, stderr } = await exec(
+    ['sh', '-c', '{ cat; sleep 1; } | "$@"', 'sh', 'setsid', '-w', first, ...words],
+    {
+      timeoutMs: 60_000,
+      input,
+    },
+  );
   return stdout + stderr;
 }
 
-const GUEST = `bash -c '[ -t 0 ] && read -r line && echo "$line $1 $(head -c 11 /proc/$$/cmdline) $(cat <&3)"' - "it's"`;
+const GUEST = `bash -c '[ -t 0 ] && read -r line && echo "$line $1 $(head -c 11 /proc/$$/cmdline) $(cat <&3) $(cut -d" " -f7 /proc/$$/stat)"' - "it's"`;
 
-t.test('its name, its descriptors and its words stay', async (t) => {
+t.test('its name, its descriptors and its words stay, and it gets no controlling terminal', async (t) => {
   const script = `#!/bin/bash\nset -eou pipefail\nexec 3< <(echo tap)\n\nexec -a "microvm@web" ${GUEST} \\\n  "$@"\n`;
-  t.equal(await outputOf(t, script), "typed it's microvm@web tap\n");
+  t.equal(await outputOf(t, script), "typed it's microvm@web tap 0\n");
 });
 
 t.test('another runner, and one of an unknown form, start as they are', async (t) => {

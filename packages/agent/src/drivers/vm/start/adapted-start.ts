@@ -19,7 +19,6 @@ import { DirectoryPool } from '../../storage/pools/directory-pool.ts';
 import { isDiskFile } from '../../storage/snapshots/view-choice.ts';
 import type { FoundVolume } from '../../storage/volumes/volume-data.ts';
 import type { VolumeStore } from '../../storage/volumes/volume-store.ts';
-import { volumeUidsOf } from '../used-volumes.ts';
 import { planServing } from './storage-daemon.ts';
 
 const KEEPER = scriptText(new URL('keeper.pl', import.meta.url));
@@ -36,7 +35,12 @@ async function diskFilesOf({ store }: Host, { volumes = [] }: Pick<DriverVm, 'vo
 }
 
 /** `isArriving` says that a live migration is about to fill the volumes. Rejects with a system error. */
-export async function adaptStart(host: Host, vm: DriverVm, runner: string, isArriving: boolean): Promise<void> {
+export async function adaptStart(
+  host: Host,
+  vm: Pick<DriverVm, 'name' | 'volumes'>,
+  runner: string,
+  isArriving: boolean,
+): Promise<void> {
   const { layout, store } = host;
   const { name, volumes = [] } = vm;
   const original = join(runner, 'bin/microvm-run');
@@ -80,14 +84,19 @@ export async function adaptStart(host: Host, vm: DriverVm, runner: string, isArr
   }
 }
 
+/** Call this before a running guest gets more disks. Its keeper does not know them. */
+export async function abandonChanges(host: Host, vm: Pick<DriverVm, 'volumes'>): Promise<void> {
+  for (const { directory } of await diskFilesOf(host, vm)) await new ChangeLog(directory).abandon();
+}
+
 function unlessFull(error: unknown): void {
   if (!isFull(error)) throw error;
 }
 
 /** Runs `detach`, which takes the volumes from a VM that leaves. They keep their changes, although its directory goes. */
 export async function keepingChanges(
-  { layout, store }: Host,
-  name: string,
+  { store }: Host,
+  uids: readonly string[],
   detach: () => Promise<void>,
 ): Promise<void> {
   const steps: (() => Promise<void>)[] = [];
@@ -96,7 +105,6 @@ export async function keepingChanges(
     if (found !== undefined && isDiskFile(found)) steps.push(await new ChangeLog(found.directory).beforeRenaming());
   };
   // Without its changes, the next backup and replica compare all data.
-  const uids = await volumeUidsOf(layout, name).catch(() => []);
   await Promise.allSettled(uids.flatMap((uid) => store.pools.map((pool) => prepare(uid, pool.name))));
   await detach();
   await Promise.allSettled(steps.map((step) => step()));

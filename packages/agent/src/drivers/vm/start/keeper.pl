@@ -11,7 +11,7 @@ use IO::Handle;
 use Socket;
 my ($stage, $safe_major, $unit, $bits, $count, @words) = @ARGV;
 my @daemon = splice @words, 0, $count;
-my ($SAVED, $SOCKET, $LIMIT_SECONDS, $RANGES_MAX) = ('n3x-changes', 'n3x-changes.sock', 15, 100_000);
+my ($SAVED, $SOCKET, $LIMIT_SECONDS, $RANGES_MAX) = ('n3x-changes', 'n3x-changes.sock', 15, 25_000);
 
 # Returns the number of a descriptor, which the next program inherits.
 sub passed { fcntl($_[0], F_SETFD, 0); return fileno $_[0] }
@@ -93,6 +93,19 @@ sub disks {
 
 sub synced { open(my $image, '<', $_[0]) or return; return $image->sync }
 
+# From now on the fingerprint differs, even if a power cut loses the times of the guest's writes.
+sub touch { utime(undef, undef, $_[0]) && synced($_[0]) }
+
+# Gives a served disk a write cache, which its guest then flushes. No option does that, but SET_CONFIG (25) of the vhost-user
+# protocol does, with the field `wce` at offset 32. The daemon takes one client at a time, so wait until it has hung up.
+sub enable_cache {
+  socket(my $disk, AF_UNIX, SOCK_STREAM, 0);
+  connect($disk, pack_sockaddr_un($_[0])) or return;
+  syswrite($disk, pack 'L6 C', 25, 1, 13, 32, 1, 0, 1);
+  shutdown($disk, 1);
+  sysread($disk, my $nothing, 1);
+}
+
 # Begins the bitmap that continues from the present state of a disk.
 sub track {
   my ($file, $bytes) = ($_[0]{file}, $_[0]{image}{'virtual-size'});
@@ -102,8 +115,7 @@ sub track {
   ask('block-dirty-bitmap-add', qq($bitmap, "granularity": $granularity));
   # The guest was faster.
   ask('block-dirty-bitmap-remove', $bitmap) if fingerprint($file) ne $state;
-  # From now on the fingerprint differs, even if a power cut loses the times of the guest's writes.
-  utime(undef, undef, $file) && synced($file);
+  touch($file);
 }
 
 # Returns the offsets and lengths of a bitmap's ranges, by doc/proto.md of the NBD project.
@@ -165,7 +177,11 @@ sub save {
 }
 
 message() && ask('qmp_capabilities') or exit 1;
-exit 0 if ask('query-version')->{qemu}{major} < $safe_major && @{ ask('query-iothreads') // [] };
+if (ask('query-version')->{qemu}{major} < $safe_major && @{ ask('query-iothreads') // [] }) {
+  touch($_->{file}) for disks();
+  exit 0;
+}
+enable_cache($_) for map { /"type":"unix","path":"([^"]+)"/ } @daemon;
 ask('set-action', '"shutdown": "pause"') unless @daemon;
 track($_) for disks();
 if (@daemon) {

@@ -28,7 +28,8 @@ function diskArguments(disk: RunnerDisk, position: number): string[] {
   return [
     ...['--blockdev', JSON.stringify({ driver: 'raw', 'node-name': node, file, ...options })],
     ...['--blockdev', JSON.stringify(passingNode(outletOf(node), node))],
-    ...['--export', JSON.stringify({ ...exported, writable: true, 'num-queues': disk.queues })],
+    // The daemon tells the guest that it has no cache to flush, so it must have none until keeper.pl changes both.
+    ...['--export', JSON.stringify({ ...exported, writable: true, writethrough: true, 'num-queues': disk.queues })],
   ];
 }
 
