@@ -16,6 +16,8 @@ apt() {
 }
 apt update
 apt install --download-only --no-install-recommends -t "$suite" qemu-system-x86 qemu-utils
+# A client of vhost-user-blk, without the other drivers of that package. Debian 12 lacks it.
+case $suite in bookworm*) ;; *) (cd "$work/apt/archives" && apt download -t "$suite" qemu-block-extra libblkio1) ;; esac
 for package in "$work"/apt/archives/lib*.deb "$work"/apt/archives/qemu*.deb "$work"/apt/archives/seabios*.deb \
   "$work"/apt/archives/zlib*.deb "$work"/apt/archives/ipxe*.deb; do
   dpkg-deb -x "$package" "$work/root"

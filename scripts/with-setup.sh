@@ -226,7 +226,7 @@ if [ -n "$sshd" ] && ! have sshd && [ ! -x /usr/sbin/sshd ] && [ ! -d "$programs
     fail "apt-get could not download openssh-server: run 'apt-get update' as root, and try again"
 fi
 # The tests that compare bytes also run on the versions of QEMU that NixOS has.
-case " $* " in *' --suite system '* | *newer-qemu*)
+case " $* ${N3X_SETUP:-}" in *' --suite system '* | *newer-qemu* | *bench)
   for one in 10:bookworm-backports 11:trixie-backports; do
     if [ ! -d "$programs/qemu-${one%:*}" ] && [ "$qemu" = qemu-system-x86_64 ] && [ "$(id -u)" = 0 ] && have apt-get; then
       say "unpacking Debian's QEMU ${one%:*}"

@@ -16,6 +16,7 @@ import { benchApply } from './apply.ts';
 import { benchBackups } from './backups.ts';
 import { benchBoot } from './boot.ts';
 import { benchCarried } from './carried.ts';
+import { benchChanges } from './changes.ts';
 import { benchCommits } from './commits.ts';
 import { benchCopying } from './copying.ts';
 import { benchCosts } from './costs.ts';
@@ -50,6 +51,7 @@ import { benchPoolMoves } from './pool-moves.ts';
 import { benchRecorder } from './recorder.ts';
 import { benchReplicas } from './replicas.ts';
 import { isPart, type Part, SECTIONS, type Section } from './sections.ts';
+import { benchServedDisks } from './served-disks.ts';
 import { benchSimulator } from './simulator.ts';
 import { benchSingleFiles } from './single-files.ts';
 import { benchSnapshots } from './snapshots.ts';
@@ -78,6 +80,8 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   aging: benchAging,
   apply: onCluster(benchApply),
   backups: benchBackups,
+  changes: benchChanges,
+  served: benchServedDisks,
   large: benchLargeBackup,
   boot: onCluster(benchBoot),
   memory: onCluster(benchMemory),

@@ -104,6 +104,16 @@ export const SECTIONS = {
       'One block of a running guest changes, which also has the small volume of UEFI. Each figure covers a whole round on both hosts, without the cluster and without encryption. Writes are counted at the block device, so most are those of the journal: on ext4, the records of a round commit it 57 times. An aged disk has had a snapshot, and 40 scattered writes for each MiB. "By reflinks" is what other hypervisors get. QEMU alone copies into a local file, and has no snapshots to keep.',
     hidden: /^\w+, 256 MiB|: (?:read|sent)$/,
   },
+  changes: {
+    title: 'Changes after a reboot or a migration',
+    about:
+      "Three daemons, with pools on ext4. The volume is full of data. One block changes before each event, and one after it. What the daemons read includes their sockets and, for the migration, the guest's 64 MiB of memory on both sides.",
+  },
+  served: {
+    title: 'Disks from a storage daemon',
+    about:
+      "`qemu-img bench` of QEMU 11 stands in for the guest: once as a client of vhost-user-blk, and once on the file itself with io_uring, as cloud-hypervisor does. So neither side has a guest's own cost. Medians of seven interleaved rounds.",
+  },
   zfs: {
     title: 'Replicas on ZFS',
     about:

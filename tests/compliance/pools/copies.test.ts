@@ -125,7 +125,7 @@ t.test('holes are neither read nor sent, and only changes follow', async (t) => 
   t.equal(hosts.pace.passedBytes, 8 * MIB + 12 * KIB, 'the speed limit sees all of it');
   await target.store.accept(VOLUME, 40);
   t.match(await target.store.find(VOLUME), { epoch: 7, bytes: 2 * bytes });
-  t.same((await readdir(join(target.path, VOLUME.uid))).sort(), ['stamp.json', 'volume.img']);
+  t.same((await readdir(join(target.path, VOLUME.uid))).sort(), ['changes.json', 'stamp.json', 'volume.img']);
   const data = (pool: CopyPool) => pool.driver.data(join(pool.path, VOLUME.uid));
   t.same(await data(target), await data(source), 'new holes are holes');
 });

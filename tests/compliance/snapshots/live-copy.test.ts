@@ -210,14 +210,14 @@ await t.test('the copy leaves the reserve, and the room of the volumes', async (
   await host.isTidy();
 });
 
-await t.test('a job that somebody else ends gives no snapshot', async (t) => {
+await t.test('a view that somebody else ends gives no snapshot', async (t) => {
   const host = await hostOf(t);
   host.hooks.copying = async () => {
     await host.guest.write(0, 0, BLOCK, 1);
-    for (const { id } of (await host.guest.ask('query-jobs')) as { id: string }[])
-      await host.guest.ask('job-cancel', { id });
+    for (const { id } of (await host.guest.ask('query-block-exports')) as { id: string }[])
+      await host.guest.ask('block-export-del', { id, mode: 'hard' });
   };
-  t.match(await host.take(), { ok: false, message: /the snapshot cannot be read/ });
+  t.match(await host.take(), { ok: false, message: /the snapshot (?:cannot be read|has ended)/ });
   await host.isTidy();
 });
 

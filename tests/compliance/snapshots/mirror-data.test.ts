@@ -158,7 +158,7 @@ async function vaultOf(t: Test, { volumes, mirrors }: Awaited<ReturnType<typeof 
         facts: { cluster: 'home', order: ++order, schedule: null, scheduleIndex: undefined },
         snapshot: snapshotOf(id),
         manifest: sampleManifest(sizeMib),
-        ...(parent && { parent: { id: parent.id, base: snapshotOf(parent.snapshot) } }),
+        ...(parent && { parent: { id: parent.id, base: snapshotOf(parent.snapshot), baseId: parent.snapshot } }),
       });
       return { id: made?.id ?? '', snapshot: id, readBytes };
     },

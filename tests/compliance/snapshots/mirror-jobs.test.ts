@@ -109,11 +109,11 @@ await t.test('a job with a full target waits for its removal', async (t) => {
 });
 
 /** A guest, and the means to start a job into a target that the caller would fill. */
-async function prefilling(t: Test) {
+async function prefilling(t: Test, hasIoThread = false) {
   const directory = await scratch(t);
   const image = await sparse(join(directory, 'volume'));
   const target = await sparse(join(directory, 'copy'));
-  const guest = await diskGuest([image]);
+  const guest = await diskGuest([image], [], hasIoThread);
   t.teardown(() => guest.end());
   return {
     guest,
@@ -128,14 +128,7 @@ async function prefilling(t: Test) {
 }
 
 await t.test('a job that starts paused records each write, although its I/O thread is late', async (t) => {
-  const { guest, start, byteOfCopy } = await prefilling(t);
-  await guest.ask('object-add', { 'qom-type': 'iothread', id: 'io' });
-  const [drive] = await withControl(guest, (control) => control.execute('query-block'));
-  await guest.ask('x-blockdev-set-iothread', {
-    'node-name': drive?.inserted?.['node-name'],
-    iothread: 'io',
-    force: true,
-  });
+  const { guest, start, byteOfCopy } = await prefilling(t, true);
   const [thread] = (await guest.ask('query-iothreads')) as { 'thread-id': number }[];
   for (let round = 1; round <= 3; round += 1) {
     const holder = holdBack(thread?.['thread-id'], 100);

@@ -8,7 +8,6 @@ import { join } from 'node:path';
 import { signalProcess } from '@n3x/agent/base/exec';
 import { Qmp } from '@n3x/agent/drivers/qmp/qmp';
 import type { VmView } from '@n3x/core/api/schemas';
-import type { Test } from 'tap';
 import { Cluster, type Host, outputOf, until } from '../cluster.ts';
 import { commandOf, processesIn } from '../processes.ts';
 import { LossyDisk } from './lossy-disk.ts';
@@ -27,7 +26,12 @@ export class Scene {
   }
 
   /** `prepare` may change the hosts before they start. `settings` are further lines of their configuration. */
-  static async start(t: Test, type: string, settings = '', prepare?: (scene: Scene) => Promise<void>): Promise<Scene> {
+  static async start(
+    t: { teardown(work: () => unknown): unknown },
+    type: string,
+    settings = '',
+    prepare?: (scene: Scene) => Promise<void>,
+  ): Promise<Scene> {
     const scene = new Scene(await Cluster.create(3));
     const { cluster, disks } = scene;
     const directory = await mkdtemp(join(tmpdir(), 'n3x-disks-'));

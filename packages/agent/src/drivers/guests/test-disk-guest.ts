@@ -45,22 +45,26 @@ export interface DiskGuest extends RunningGuest {
 }
 
 /** The arguments of QEMU, with the options of microvm.nix for each image. Its sockets are in its working directory. */
-export function diskGuestCommand(images: readonly string[]): string[] {
+export function diskGuestCommand(images: readonly string[], hasIoThread = HAS_LATE_THREAD): string[] {
   return [
     ...[`qemu-system-${machine()}`, '-M', 'q35', '-m', '16', '-nodefaults', '-no-reboot', '-display', 'none'],
     ...['-sandbox', 'on', ...['control', 'watch'].flatMap((name) => ['-qmp', `unix:${name},server=on,wait=off`])],
-    ...(HAS_LATE_THREAD ? ['-object', 'iothread,id=late'] : []),
+    ...(hasIoThread ? ['-object', 'iothread,id=late'] : []),
     ...images.flatMap((image, at) => [
       ...['-drive', `id=vd${at},format=raw,file=${image},if=none,aio=io_uring,discard=unmap`],
-      ...['-device', `virtio-blk-pci,drive=vd${at},id=disk${at}${HAS_LATE_THREAD ? ',iothread=late' : ''}`],
+      ...['-device', `virtio-blk-pci,drive=vd${at},id=disk${at}${hasIoThread ? ',iothread=late' : ''}`],
     ]),
   ];
 }
 
 /** Starts QEMU. `wrapper` is a program that becomes QEMU. */
-export async function diskGuest(images: readonly string[], wrapper: readonly string[] = []): Promise<DiskGuest> {
+export async function diskGuest(
+  images: readonly string[],
+  wrapper: readonly string[] = [],
+  hasIoThread = HAS_LATE_THREAD,
+): Promise<DiskGuest> {
   const directory = await mkdtemp(join(tmpdir(), 'n3x-guest-'));
-  const guest = await diskGuestIn(directory, [...wrapper, ...diskGuestCommand(images)]);
+  const guest = await diskGuestIn(directory, [...wrapper, ...diskGuestCommand(images, hasIoThread)]);
   return { ...guest, end: () => guest.end().then(() => rm(directory, { recursive: true, force: true })) };
 }
 

@@ -185,8 +185,11 @@ export class VolumeView implements ImageView {
 
   /** Gives a clone of the volume, which was made after the view of a running guest began, the data of the view. */
   async undoLaterWrites(clone: ImageFile, signal: AbortSignal): Promise<void> {
-    const written = await this.#whileOpen(() => this.#withLaterWrites([]));
-    if (written === undefined) throw new Error('somebody has removed its bitmap');
+    const written = await this.#whileOpen(async () => {
+      const ranges = await this.#withLaterWrites([]);
+      if (ranges === undefined) throw new Error('somebody has removed its bitmap');
+      return ranges;
+    });
     await using reader = await this.open();
     const buffer = Buffer.allocUnsafe(READ_BYTES);
     for (const blocks of splitIntoReads(written)) {
