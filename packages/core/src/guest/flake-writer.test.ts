@@ -147,7 +147,7 @@ t.test('no hypervisor is handed what it has not', async (t) => {
     t.equal(text.includes('vsock'), hypervisor !== 'stratovirt', `${hypervisor}: vsock`);
     t.equal(
       text.includes('serial ='),
-      !['firecracker', 'kvmtool', 'alioth'].includes(hypervisor),
+      !['cloud-hypervisor', 'firecracker', 'kvmtool', 'alioth'].includes(hypervisor),
       `${hypervisor}: serial`,
     );
     t.match(text, /mountPoint = null;/);

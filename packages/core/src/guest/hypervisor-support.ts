@@ -44,7 +44,8 @@ export const HYPERVISOR_SUPPORT: Readonly<Record<Hypervisor, Support>> = {
   'cloud-hypervisor': {
     interfaces: ['tap', 'macvtap'],
     vsock: true,
-    volumeSerial: true,
+    // A storage daemon cannot pass one on.
+    volumeSerial: false,
     shutdown: EVERYWHERE,
     notify: true,
   },

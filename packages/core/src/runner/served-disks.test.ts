@@ -15,6 +15,16 @@ t.test('served disks keep their place, and the memory is shared', async (t) => {
   t.equal(withServedDisks(before, []), before);
 });
 
+t.test('paths and switches are read as the shell and the hypervisor read them', async (t) => {
+  const before = command('size=1G', disk("bob'\\''s disk.img").replace('direct=off', 'direct=True'));
+  t.same(disksIn(before), [{ path: "bob's disk.img", isDirect: true, queues: 2, obstacle: undefined }]);
+  t.notMatch(withServedDisks(before, disksIn(before)), 'disk.img');
+  t.match(disksIn(command('size=1G', 'path=a,readonly=true', 'path=b')), [
+    { obstacle: /read-only/ },
+    { obstacle: /does not name its format/ },
+  ]);
+});
+
 t.test('a disk whose guest would notice is not served', async (t) => {
   const others = [disk('a', ',serial=data'), disk('b').replace('raw', 'qcow2'), disk('c', ',bw_size=1')];
   t.same(

@@ -6,8 +6,8 @@
 /** The files of a storage daemon, in the directory of its VM. */
 export const STORAGE_DAEMON = { prefix: 'n3x-served-', control: 'n3x-served.sock', pid: 'n3x-served.pid' } as const;
 
-/** A word of options, with or without quotes. */
-const OPTIONS = /(?<=\s)('?)(\w+=[^\s']*)\1(?=\s|$)/g;
+/** A word as `lib.escapeShellArg` writes it. */
+const WORD = /(?:'[^']*'|\\'|[^\s'\\])+/g;
 const MEMORY = /(?<=\s'?--memory'?\s+)('?)(\w+=[^\s']*)\1(?=\s|$)/;
 /** The options that the daemon takes over, or that say nothing about a disk's file. */
 const KNOWN = ['path', 'direct', 'readonly', 'image_type', 'num_queues'];
@@ -22,12 +22,19 @@ export interface RunnerDisk {
 }
 
 function optionsIn(word: string): Map<string, string> {
-  return new Map(word.split(',').map((one) => [one.split('=')[0] ?? '', one.slice(one.indexOf('=') + 1)]));
+  const text = word.replace(/'([^']*)'|\\(')/g, '$1$2');
+  return new Map(text.split(',').map((one) => [one.split('=')[0] ?? '', one.slice(one.indexOf('=') + 1)]));
+}
+
+function isOn(options: ReadonlyMap<string, string>, key: string): boolean {
+  return /^(?:on|true)$/i.test(options.get(key) ?? '');
 }
 
 function obstacleOf(options: ReadonlyMap<string, string>, command: string): string | undefined {
-  if (options.get('readonly') === 'on') return 'its disk is read-only';
-  if ((options.get('image_type') ?? 'raw') !== 'raw') return 'its image is not raw';
+  if (isOn(options, 'readonly')) return 'its disk is read-only';
+  // Without the option, the hypervisor would have found the format by the image's content.
+  if (!options.has('image_type')) return 'its microvm.nix is older than March 2026, and does not name its format';
+  if (options.get('image_type') !== 'raw') return 'its image is not raw';
   if (options.has('serial')) return 'its disk has a serial number, which the guest would lose';
   const other = options.keys().find((key) => !KNOWN.includes(key));
   if (other !== undefined) return `its disk has the option ${other}`;
@@ -35,11 +42,11 @@ function obstacleOf(options: ReadonlyMap<string, string>, command: string): stri
 }
 
 export function disksIn(command: string): RunnerDisk[] {
-  return [...command.matchAll(OPTIONS)].flatMap(([, , word = '']) => {
+  return [...command.matchAll(WORD)].flatMap(([word]) => {
     const options = optionsIn(word);
     const path = options.get('path');
     const queues = Number(options.get('num_queues') ?? 1);
-    const isDirect = options.get('direct') === 'on';
+    const isDirect = isOn(options, 'direct');
     return path === undefined ? [] : { path, isDirect, queues, obstacle: obstacleOf(options, command) };
   });
 }
@@ -57,9 +64,9 @@ export function withServedDisks(command: string, disks: readonly RunnerDisk[]): 
     const kept = word.split(',').filter((one) => !/^(?:shared|mergeable)=/.test(one));
     return `'${[...kept, 'shared=on'].join(',')}'`;
   });
-  return shared.replace(OPTIONS, (whole, _quote, word: string) => {
+  return shared.replace(WORD, (word) => {
     const position = disks.findIndex(({ path }) => path === optionsIn(word).get('path'));
     const disk = disks[position];
-    return disk ? `'vhost_user=on,socket=${servedSocket(position)},num_queues=${disk.queues}'` : whole;
+    return disk ? `'vhost_user=on,socket=${servedSocket(position)},num_queues=${disk.queues}'` : word;
   });
 }

@@ -18,7 +18,9 @@ export interface StartScript {
 
 /** Undefined for a script of another form. */
 export function parseStartScript(text: string): StartScript | undefined {
-  const shell = /^#! *(\S*\/(?:env +)?(?:ba)?sh)$/m.exec(text.slice(0, text.indexOf('\n')))?.[1]?.split(/ +/);
+  const shell = /^#! *(\S*\/(?:env +)?(?:ba)?sh(?: +-[eu]+)?)$/m
+    .exec(text.slice(0, text.indexOf('\n')))?.[1]
+    ?.split(/ +/);
   const exec = [...text.matchAll(EXEC)].at(-1);
   if (shell === undefined || exec === undefined || text.length > SCRIPT_CHARACTERS_MAX) return undefined;
   return { shell, preparation: text.slice(0, exec.index), command: text.slice(exec.index + exec[0].length) };

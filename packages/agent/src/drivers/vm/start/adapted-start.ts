@@ -74,7 +74,9 @@ export async function adaptStart(
     START_FILES.script,
     served !== undefined && wrappers.length > 0 && wrappedScript(original, served, wrappers, programs),
   );
-  const unserved = Object.keys(serving?.unserved ?? {}).length > 0 ? serving?.unserved : undefined;
+  const why = perl === undefined ? 'perl was not in the PATH of n3xd' : `n3x cannot adapt the script ${original}`;
+  const reasons = serving?.unserved ?? Object.fromEntries(images.map(({ uid }) => [uid, why]));
+  const unserved = Object.keys(reasons).length > 0 ? reasons : undefined;
   if (hypervisor === 'cloud-hypervisor') await updateLive(layout, name, { unserved });
 
   for (const { uid, directory } of images) {
