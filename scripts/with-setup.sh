@@ -241,7 +241,7 @@ if [ -n "$servers" ] && [ ! -x "$programs/kubernetes/bin/kubectl" ] && have micr
   attempt 'nothing provides' micromamba create -q -y -p "$programs/kubernetes" --override-channels -c conda-forge \
     etcd kubernetes-server kubernetes-client || fail 'micromamba could not install them; its last words are above'
 fi
-if [ -n "$servers" ] && [ ! -x "$programs/conda/bin/restic" ] && have micromamba; then
+if { [ -n "$servers" ] || [ "${N3X_SETUP:-}" = bench ]; } && [ ! -x "$programs/conda/bin/restic" ] && have micromamba; then
   say 'installing the newest restic and rclone from conda-forge'
   attempt 'nothing provides' micromamba create -q -y -p "$programs/conda" --override-channels -c conda-forge restic rclone ||
     fail 'micromamba could not install restic and rclone; its last words are above'

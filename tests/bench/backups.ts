@@ -1,7 +1,7 @@
 /** The cost of backups and restores, beside plain restic, and with a volume of 2 TiB. */
 import { randomBytes, randomInt } from 'node:crypto';
 import { mkdir, open, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { readBackup } from '@n3x/agent/backups/download';
 import { writeIntoImages } from '@n3x/agent/backups/image-writer';
@@ -13,6 +13,7 @@ import { scratch } from '@n3x/agent/base/test-scratch';
 import { union } from '@n3x/agent/drivers/storage/copy/ranges';
 import type { ByteRange } from '@n3x/agent/drivers/storage/pools/pool-driver';
 import { assert } from '@n3x/core/base/assert';
+import { restics } from '../e2e/restic/programs.ts';
 import { must } from '../hosts/run-command.ts';
 import type { Figure } from './figure.ts';
 import { median, round } from './statistics.ts';
@@ -57,6 +58,15 @@ async function emptyImage(path: string, bytes: number): Promise<string> {
   await writeFile(path, '');
   await truncate(path, bytes);
   return path;
+}
+
+async function fullImage(path: string, mib: number): Promise<Image> {
+  const bytes = mib * MIB;
+  await writeRandom(
+    await emptyImage(path, bytes),
+    Array.from({ length: mib }, (_, at) => ({ offset: at * MIB, length: MIB })),
+  );
+  return { pooled: pooledFile(path), bytes, data: [{ offset: 0, length: bytes }] };
 }
 
 /** An empty repository, with an empty cache, in a folder that is made new. */
@@ -104,9 +114,9 @@ async function besidePlain(directory: string, path: string, image: Image): Promi
     await must(['cmp', path, copy], SLOW);
   }
   return Object.entries({ 'first backup': times.backup, restore: times.restore }).flatMap(([what, { n3x, plain }]) => {
-    const name = `${what} of ${DATA_MIB} MiB, time relative to plain restic`;
+    const name = `${what} of ${image.bytes / MIB} MiB, time relative to plain restic`;
     return [
-      { name, value: Math.round((100 * median(n3x)) / median(plain)) / 100, unit: '', aim: 'at most 1.25' },
+      { name, value: Math.round((100 * median(n3x)) / median(plain)) / 100, unit: '', aim: 'at most 1' },
       { name: `${name}: n3x`, value: round(median(n3x)), unit: 's' },
       { name: `${name}: restic`, value: round(median(plain)), unit: 's' },
     ];
@@ -195,14 +205,13 @@ async function largeVolume(directory: string): Promise<Figure[]> {
 export async function benchBackups(): Promise<Figure[]> {
   await using stack = new AsyncDisposableStack();
   const directory = await scratch({ teardown: (work: () => unknown) => stack.defer(async () => void (await work())) });
-  const bytes = DATA_MIB * MIB;
-  const path = await emptyImage(join(directory, 'image'), bytes);
-  await writeRandom(
-    path,
-    Array.from({ length: DATA_MIB }, (_, at) => ({ offset: at * MIB, length: MIB })),
-  );
-  const image = { pooled: pooledFile(path), bytes, data: [{ offset: 0, length: bytes }] };
-  const figures = [...(await besidePlain(directory, path, image)), ...(await laterBackups(directory, path, image))];
+  const systemPath = process.env['PATH'];
+  stack.defer(() => void (process.env['PATH'] = systemPath));
+  process.env['PATH'] = `${dirname(restics().at(-1)?.path ?? '')}:${systemPath}`;
+  const path = join(directory, 'image');
+  const figures = await besidePlain(directory, path, await fullImage(path, Math.ceil(DATA_MIB / 10)));
+  const image = await fullImage(path, DATA_MIB);
+  figures.push(...(await besidePlain(directory, path, image)), ...(await laterBackups(directory, path, image)));
   await rm(path);
   return [...figures, ...(await largeVolume(directory))];
 }

@@ -21,7 +21,7 @@ import type { Figure } from './figure.ts';
 import { median, round } from './statistics.ts';
 
 const ROUNDS = 3;
-const DATA_MIB = 512;
+const SIZES_MIB = [100, 1000];
 /** MiB per second: in effect no limit, and what a link of 1 Gbit/s carries. */
 const LIMITS = { 'without a limit': 1_048_576, 'limited to 112 MiB/s': 112 };
 
@@ -88,7 +88,7 @@ async function migrate(source: Qmp, target: Qmp, speed: number): Promise<void> {
   await target.execute('cont');
 }
 
-export async function benchLiveMigrations(): Promise<Figure[]> {
+async function withData(dataMib: number): Promise<Figure[]> {
   const cluster = await Cluster.create(3, 'linux');
   const ends: (() => void)[] = [];
   try {
@@ -99,14 +99,14 @@ export async function benchLiveMigrations(): Promise<Figure[]> {
     await writeFile(module, '{ microvm.qemu.extraArgs = [ "-qmp" "unix:watch.sock,server=on,wait=off" ]; }');
     await ok(
       first,
-      `vm create db --memory 256M --net none --module ${module} --volume name=bulk,size=${DATA_MIB}M --wait`,
+      `vm create db --memory 256M --net none --module ${module} --volume name=bulk,size=${dataMib}M --wait`,
     );
     const { hostName } = await first.json<{ hostName: string }>(['vm', 'show', 'db']);
     let at = cluster.hosts.findIndex(({ name }) => name === hostName);
     const home = () => join(cluster.host(at % 3).stateDirectory, 'db');
     const runner = await readlink(join(home(), 'current'));
     const words = await readFile(join(home(), START_ARGUMENTS), 'utf8');
-    const data = randomBytes(DATA_MIB * MIB);
+    const data = randomBytes(dataMib * MIB);
     // The guest does not mount this volume.
     await writeFile(join(home(), 'bulk.img'), data, { flag: 'r+' });
     const start = async (isReceiver: boolean) => {
@@ -124,7 +124,8 @@ export async function benchLiveMigrations(): Promise<Figure[]> {
     };
     let source = await start(false);
     const figures: Figure[] = [];
-    for (const [how, limit] of Object.entries(LIMITS)) {
+    for (const [limited, limit] of Object.entries(LIMITS)) {
+      const how = `${dataMib} MiB ${limited}`;
       const ours: Times[] = [];
       const theirs: Times[] = [];
       for (let turn = 0; turn < ROUNDS; turn += 1) {
@@ -145,9 +146,9 @@ export async function benchLiveMigrations(): Promise<Figure[]> {
       const ratio = of(theirs, 'wholeMs') / of(ours, 'wholeMs');
       figures.push(
         { name: `transfer, ${how}`, value: round(of(ours, 'wholeMs') / 1000), unit: 's' },
-        { name: `speed relative to direct QEMUs, ${how}`, value: round(ratio, 2), unit: '', aim: '0.8 or more' },
+        { name: `speed relative to direct QEMUs, ${how}`, value: round(ratio, 2), unit: '', aim: 'at least 0.95' },
         { name: `pause, ${how}`, value: round(of(ours, 'pauseMs'), 0), unit: 'ms' },
-        { name: `extra pause over direct QEMUs, ${how}`, value: round(longerMs, 0), unit: 'ms', aim: 'at most 50' },
+        { name: `extra pause over direct QEMUs, ${how}`, value: round(longerMs, 0), unit: 'ms', aim: 'at most 30' },
       );
     }
     return figures;
@@ -155,4 +156,10 @@ export async function benchLiveMigrations(): Promise<Figure[]> {
     for (const end of ends) end();
     await cluster.destroy();
   }
+}
+
+export async function benchLiveMigrations(): Promise<Figure[]> {
+  const figures: Figure[] = [];
+  for (const dataMib of SIZES_MIB) figures.push(...(await withData(dataMib)));
+  return figures;
 }

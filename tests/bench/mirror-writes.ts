@@ -11,7 +11,7 @@ const ROUNDS = 7;
 const LOADS = [
   { name: 'synced writes of 4 KiB', options: 'bs=4k count=500 oflag=direct,dsync', amount: 500, unit: 'writes/s' },
   { name: 'sequential writes', options: 'bs=4M count=32 oflag=direct conv=fsync', amount: SIZE_MIB, unit: 'MiB/s' },
-];
+] as const;
 
 /** In one kernel the ends need two names, and still one secret. */
 const exec: Exec = async (argv, options) => {
@@ -61,10 +61,16 @@ async function seconds(device: string, options: string): Promise<number> {
   return Number(/copied, (\S+) s/.exec(await sh(`/tools/dd if=/dev/zero of=${device} ${options} 2>&1`))?.[1]);
 }
 
+/** The writes and the flushes that a disk has completed. */
+function requestsOf(disk: string): { writes: number; flushes: number } {
+  const fields = readFileSync(`/sys/block/${disk}/stat`, 'utf8').trim().split(/\s+/).map(Number);
+  return { writes: fields[4] ?? 0, flushes: fields[15] ?? 0 };
+}
+
 const pools = { ext4: await byN3x('ext4', ['vda', 'vdb'], 2000), XFS: await byN3x('xfs', ['vdc', 'vdd'], 2002) };
 const hand = await byHand(['vde', 'vdf']);
 const devices = [hand, ...Object.values(pools)];
-for (const device of devices) await seconds(device, LOADS[1]?.options ?? '');
+for (const device of devices) await seconds(device, LOADS[1].options);
 const figures: Figure[] = [];
 for (const { name, options, amount, unit } of LOADS) {
   const rates = new Map(devices.map((device) => [device, [] as number[]]));
@@ -79,5 +85,19 @@ for (const { name, options, amount, unit } of LOADS) {
       unit: 'times that',
       aim: 'at least 0.8',
     });
+}
+for (const [name, device, disk] of [
+  ['DRBD on block devices', hand, 'vde'],
+  ['a mirror on ext4', pools.ext4, 'vda'],
+  ['a mirror on XFS', pools.XFS, 'vdc'],
+] as const) {
+  const [{ options, amount }] = LOADS;
+  const before = requestsOf(disk);
+  await seconds(device, options);
+  const after = requestsOf(disk);
+  for (const kind of ['writes', 'flushes'] as const) {
+    const value = round((after[kind] - before[kind]) / amount);
+    figures.push({ name: `${kind} of the primary's disk for each synced write, ${name}`, value, unit: '' });
+  }
 }
 process.stdout.write(JSON.stringify(figures));
