@@ -24,6 +24,7 @@ const NEEDS: Readonly<Record<string, readonly string[]>> = {
   'tests/packaging/nixos-module.test.ts': ['tests/packaging/nixpkgs-lib.ts'],
   'tests/hosts': ['tests/hosts/run.ts', 'missing'],
   'tests/hosts/k3s': ['tests/hosts/k3s/programs.ts'],
+  'tests/hosts/machine/cloud-hypervisor.test.ts': ['tests/hosts/machine/cloud-hypervisor/program.ts'],
   'tests/e2e/restic/s3.test.ts': ['tests/e2e/restic/programs.ts'],
   'tests/e2e/single-files': ['tests/e2e/single-files/disk.ts'],
   'tests/e2e/single-files/debian.test.ts': ['tests/hosts/run.ts', 'missing'],

@@ -34,6 +34,11 @@ export class Shell {
     return this.#output;
   }
 
+  /** Drops the output so far. A console begins with old lines, which may look like answers. */
+  forget(): void {
+    this.#output = '';
+  }
+
   /** Waits for a text. Rejects with the last output if the command ends first, or after {@link SLOW_MS}. */
   async prints(pattern: RegExp): Promise<RegExpExecArray> {
     const signal = AbortSignal.timeout(SLOW_MS);
