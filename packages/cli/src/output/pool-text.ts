@@ -25,18 +25,23 @@ function replicateText({
   return replicateSeconds === undefined ? undefined : `every ${exactSpan(replicateSeconds)} to ${replicas}`;
 }
 
-/**
- * Says in one line what a pool can do, or why it has failed. Undefined until its host has reported that. `can.changes`
- * means that the pool knows what has changed since a snapshot without reading the data.
- */
+const COPY_TEXTS = {
+  changes: 'copies read only the changes',
+  recorded: 'copies read only the changes that QEMU or a storage daemon has recorded',
+  all: 'copies read all data',
+};
+
+function copiesRead(can: NonNullable<PoolView['can']>): keyof typeof COPY_TEXTS {
+  if (can.changes) return 'changes';
+  return can.replicates === true ? 'recorded' : 'all';
+}
+
+/** Says in one line what a pool can do, or why it has failed. Undefined until its host has reported that. */
 export function abilitiesText(pool: PoolView): string | undefined {
   const { can, failure } = pool;
   if (failure !== undefined) return printable(`nothing, because it has failed: ${failure.message}`);
   if (can === undefined) return undefined;
-  const parts = [
-    SNAPSHOT_TEXTS[can.snapshots].text,
-    can.changes ? 'copies read only the changes' : 'copies read all data',
-  ];
+  const parts = [SNAPSHOT_TEXTS[can.snapshots].text, COPY_TEXTS[copiesRead(can)]];
   const replicate = replicateText(pool);
   if (replicate !== undefined) parts.push(`replicas ${replicate} of the other hosts`);
   return printable(`${can.backend}: ${parts.join('; ')}${can.note === undefined ? '' : ` (${can.note})`}`);
@@ -75,7 +80,7 @@ export function poolTable(pools: readonly PoolRow[], paint: Paint, wide: boolean
         return shown ? paint(shown.tone, shown.cell) : '-';
       },
     },
-    { head: 'COPIES READ', cell: ({ can }) => (can === undefined ? '-' : can.changes ? 'changes' : 'all') },
+    { head: 'COPIES READ', cell: ({ can }) => (can === undefined ? '-' : copiesRead(can)) },
     { head: 'REPLICAS', cell: (pool) => replicateText(pool) ?? '-' },
     { head: 'PATH', wide: true, cell: ({ path }) => printable(path ?? '-') },
     { head: 'NOTE', cell: (pool) => noteCell(pool, paint) },

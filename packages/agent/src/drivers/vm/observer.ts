@@ -310,6 +310,7 @@ export class Observer {
     const live = await observeLive(layout, name, process?.pid);
     const isUpkeepDue = this.#pollCount % UPKEEP_EVERY === 0;
     const guard = process && (await this.#roomGuardOf(name, process.pid));
+    guard?.expectIn(this.#watched.get(name)?.volumes?.map(({ pool }) => pool) ?? []);
     // Asking QEMU may resume the guest, which must not happen during a freeze or a live migration.
     if (process !== undefined && !frozen.has(name) && !isMigrationUnderWay(live.transfer)) {
       // Ask at every check while the guest is stopping or unhealthy, because a stop must learn soon that the guest

@@ -32,6 +32,8 @@ export interface RoomGuardOptions {
 export class RoomGuard {
   readonly #options: RoomGuardOptions;
   readonly #abort = new AbortController();
+  #wakeUp = new AbortController();
+  #pools = '';
   /** Set while the guard has paused the guest. `late` if the space had run out by then. */
   pause: 'in-time' | 'late' | undefined;
 
@@ -43,6 +45,14 @@ export class RoomGuard {
   /** A paused guest stays so. */
   stop(): void {
     this.#abort.abort();
+    this.#wakeUp.abort();
+  }
+
+  /** Searches for the guest's disks at once if its volumes are in other pools than before. */
+  expectIn(pools: readonly string[]): void {
+    if (pools.join() === this.#pools) return;
+    this.#pools = pools.join();
+    this.#wakeUp.abort();
   }
 
   async #run(): Promise<void> {
@@ -53,9 +63,14 @@ export class RoomGuard {
     let searchMs = SEARCH_MS.first;
     let searchAtMs = 0;
     let hasFailed = false;
-    for (;;) {
+    while (!signal.aborted) {
       let waitMs = REST_MS;
       try {
+        if (this.#wakeUp.signal.aborted) {
+          this.#wakeUp = new AbortController();
+          searchAtMs = 0;
+          searchMs = SEARCH_MS.first;
+        }
         if (performance.now() >= searchAtMs) {
           gauges = await search();
           searchAtMs = performance.now() + searchMs;
@@ -67,7 +82,7 @@ export class RoomGuard {
         if (!hasFailed && !signal.aborted) onError(error);
         hasFailed = true;
       }
-      await sleep(Math.max(1, waitMs), undefined, { signal, ref: false });
+      await sleep(Math.max(1, waitMs), undefined, { signal: this.#wakeUp.signal, ref: false }).catch(() => undefined);
     }
   }
 
