@@ -30,7 +30,7 @@ import {
   storeDiskOf,
 } from './qemu.ts';
 import { guardReceiver } from './receiver-guard.ts';
-import { relay } from './relay.ts';
+import { relay, relayOnceUsed } from './relay.ts';
 import type { Guest, Session } from './session.ts';
 import { storeDiskHash } from './store-disk.ts';
 
@@ -198,15 +198,15 @@ export async function receive(order: ReceiveOrder, session: Session): Promise<vo
   for (const link of checkLinks) await connectToQemu(link, DISKS_SOCKET);
   peer.say({ word: 'compared', checks });
 
-  // Once the memory link is connected, a newer QEMU does nothing else until the first bytes arrive. So connect it only
-  // after the disks are copied.
   let tracked: IncomingCopy[] = [];
   if ((await Promise.race([peer.hear('track'), peer.hear('memory')])).word === 'track') {
     tracked = await session.within(track(order, session));
     peer.say({ word: 'tracking' });
   }
   const { marks } = await peer.hear('memory');
-  await connectToQemu(memory, MEMORY_SOCKET);
+  // Once the memory link is connected, a newer QEMU does nothing else until the first bytes arrive. A source whose guest
+  // stops just then would wait for the flush of its copies, and never send any.
+  await relayOnceUsed(memory, () => connectOwned(processSocket(guest.pid, MEMORY_SOCKET)), session);
   const { pausedMs, left } = await peer.hear('letGo');
   session.pausedAtMs = performance.now() - pausedMs;
   for (const { volume } of tracked) {

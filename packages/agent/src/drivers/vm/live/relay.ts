@@ -76,3 +76,21 @@ export function relay(link: Duplex, local: Socket, session: Session): void {
   pump(local, link, () => link.end());
   session.own(() => local.destroy());
 }
+
+/** Like {@link relay}, but connects only when the link has delivered its first bytes. */
+export async function relayOnceUsed(link: Duplex, connect: () => Promise<Socket>, session: Session): Promise<void> {
+  const early: Buffer[] = [];
+  const used = Promise.withResolvers<void>();
+  // A paused link may still deliver what it has read.
+  const hold = (piece: Uint8Array): void => {
+    early.push(Buffer.from(piece));
+    link.pause();
+    used.resolve();
+  };
+  link.on('data', hold).resume();
+  await session.within(used.promise);
+  const local = await connect();
+  link.off('data', hold);
+  local.write(Buffer.concat(early));
+  relay(link, local, session);
+}
