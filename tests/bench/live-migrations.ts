@@ -25,10 +25,14 @@ const SIZES_MIB = [100, 1000];
 /** MiB per second: in effect no limit, and what a link of 1 Gbit/s carries. */
 const LIMITS = { 'without a limit': 1_048_576, 'limited to 112 MiB/s': 112 };
 
-interface Times {
-  readonly wholeMs: number;
-  readonly pauseMs: number;
-}
+const PHASES = {
+  disksMs: 'copying the disk',
+  betweenMs: 'until the memory begins',
+  memoryMs: 'copying the memory',
+  detachMs: 'ending the mirror, in the pause',
+} as const;
+
+type Times = Readonly<Record<'wholeMs' | 'pauseMs' | keyof typeof PHASES, number>>;
 
 /** The time in ms of the next event with this name, by QEMU's clock. */
 async function eventMs(watch: Qmp, name: string): Promise<number> {
@@ -47,10 +51,20 @@ async function timed(from: string, to: string, move: () => Promise<unknown>): Pr
   const source = await watchIn(from);
   const [target] = await Promise.all([watchIn(to), move()]);
   const beganMs = await eventMs(source, 'JOB_STATUS_CHANGE');
+  const readyMs = await eventMs(source, 'BLOCK_JOB_READY');
+  const migratesMs = await eventMs(source, 'MIGRATION');
   const stoppedMs = await eventMs(source, 'STOP');
+  const detachedMs = await eventMs(source, 'BLOCK_JOB_COMPLETED');
   const resumedMs = await eventMs(target, 'RESUME');
   for (const watch of [source, target]) watch.close();
-  return { wholeMs: resumedMs - beganMs, pauseMs: resumedMs - stoppedMs };
+  return {
+    wholeMs: resumedMs - beganMs,
+    pauseMs: resumedMs - stoppedMs,
+    disksMs: readyMs - beganMs,
+    betweenMs: migratesMs - readyMs,
+    memoryMs: stoppedMs - migratesMs,
+    detachMs: detachedMs - stoppedMs,
+  };
 }
 
 async function migrate(source: Qmp, target: Qmp, speed: number): Promise<void> {
@@ -150,6 +164,12 @@ async function withData(dataMib: number): Promise<Figure[]> {
         { name: `pause, ${how}`, value: round(of(ours, 'pauseMs'), 0), unit: 'ms' },
         { name: `extra pause over direct QEMUs, ${how}`, value: round(longerMs, 0), unit: 'ms', aim: 'at most 30' },
       );
+      for (const [phase, what] of Object.entries(PHASES) as [keyof Times, string][]) {
+        figures.push(
+          { name: `${how}: ${what}`, value: round(of(ours, phase), 0), unit: 'ms' },
+          { name: `${how}: ${what}, direct`, value: round(of(theirs, phase), 0), unit: 'ms' },
+        );
+      }
     }
     return figures;
   } finally {
