@@ -120,7 +120,7 @@ const STEPS: Readonly<Record<string, (t: Test) => Promise<void>>> = {
   },
 
   async 'after a reboot from inside, replicas and backups still read only changes'(t) {
-    await losesNothing(t, async () => guest.shell.type('reboot -f'));
+    await losesNothing(t, () => guest.shell.ask('{ (sleep 2; reboot -f) & }'));
     await replicate(t);
     await backUp(t, 'changes');
     const received = (await scene.peer.log()).split('\n').filter((line) => line.includes('"copy.received"'));

@@ -6,7 +6,6 @@
 import type { HostVolume } from '@n3x/core/model/volume/volume';
 import { isFull } from '../../../base/files.ts';
 import { Pace } from '../../../base/pace.ts';
-import { pause } from '../../../base/waiting.ts';
 import { supportsViews } from '../../guests/disk-bitmaps.ts';
 import {
   areJobsReady,
@@ -142,10 +141,6 @@ export class DiskSender {
       : undefined;
   }
 
-  #pollDelay(): Promise<void> {
-    return pause(POLL_MS, this.#sending.session.signal);
-  }
-
   #mirror(disk: Disk, way: MirrorJob['way']): Promise<void> {
     // The speed limit is divided among the disks by their size.
     const share = disk.bytes / this.#disks.reduce((sum, one) => sum + one.bytes, 0);
@@ -224,7 +219,8 @@ export class DiskSender {
     const totalBytes = this.#disks.reduce((sum, { bytes }) => sum + bytes, 0);
     let best = { doneBytes: 0, leftBytes: totalBytes, atMs: performance.now() };
     for (;;) {
-      await this.#pollDelay();
+      // An error that lasts also fails the next query.
+      await this.#qemu.event('BLOCK_JOB_READY', POLL_MS).catch(() => undefined);
       const { isReady, doneBytes, leftBytes } = await this.#inspect();
       if (isReady && leftBytes <= BACKLOG_BYTES) return;
       this.#sending.tell('disks', doneBytes, doneBytes + leftBytes);
