@@ -2,7 +2,10 @@
  * A guest of the real cloud-hypervisor, with an image on ext4 and a share, syncs numbered records to both. It lives through
  * backups, replicas, a reboot, a move between pools, a full pool, the end of its storage daemon, and a power cut.
  */
+import { globSync } from 'node:fs';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { ByteRange } from '@n3x/agent/drivers/storage/pools/pool-driver';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import type { BackupJob } from '@n3x/core/model/backup/backup-job';
 import t, { type Test } from 'tap';
@@ -72,6 +75,19 @@ async function backUp(t: Test, reads: 'all' | 'changes'): Promise<void> {
   t.ok(reads === 'all' ? mib > OLD_MIB : mib < OLD_MIB / 2, `the backup reads ${reads}: ${mib.toFixed(1)} MiB`);
 }
 
+/** The content of a replica's image, which may be a layer over its base. */
+async function imageIn(folder: string): Promise<Buffer> {
+  const [plain] = globSync(`${folder}/*/volume.img`);
+  if (plain !== undefined) return await readFile(plain);
+  const [layer = ''] = globSync(`${folder}/*/layer.json`);
+  const { written, zeros } = JSON.parse(await readFile(layer, 'utf8')) as Record<'written' | 'zeros', ByteRange[]>;
+  const image = await readFile(join(layer, '../lower/volume.img'));
+  const upper = await readFile(join(layer, '../upper/volume.img'));
+  for (const { offset, length } of zeros) image.fill(0, offset, offset + length);
+  for (const { offset, length } of written) upper.copy(image, offset, offset, offset + length);
+  return image;
+}
+
 /** Makes one replica, and checks its files on `peer`. The next one would replace these, so it must not come soon. */
 async function replicate(t: Test): Promise<void> {
   const first = await guest.advance();
@@ -86,8 +102,8 @@ async function replicate(t: Test): Promise<void> {
   await scene.waitFor('peer has it', async () => (await newest())?.snapshot === snapshot);
   const folder = join(scene.peer.stateDirectory, '.volumes/snapshots', snapshot);
   const image = join(scene.peer.directory, 'check.img');
-  const check = `cp "$0"/*/volume.img "$1"
-    e2fsck -p -E journal_only "$1" >&2
+  await writeFile(image, await imageIn(folder));
+  const check = `e2fsck -p -E journal_only "$1" >&2
     debugfs -R 'cat records' "$1" | ${LAST_RECORD}
     ${LAST_RECORD} "$0"/*/tree/files/records
     debugfs -R 'cat old' "$1" | md5sum`;
@@ -120,7 +136,7 @@ const STEPS: Readonly<Record<string, (t: Test) => Promise<void>>> = {
   },
 
   async 'after a reboot from inside, replicas and backups still read only changes'(t) {
-    await losesNothing(t, () => guest.shell.ask('{ (sleep 2; reboot -f) & }'));
+    await losesNothing(t, () => guest.shell.ask('(sleep 2; reboot -f) & true'));
     await replicate(t);
     await backUp(t, 'changes');
     const received = (await scene.peer.log()).split('\n').filter((line) => line.includes('"copy.received"'));

@@ -1,8 +1,10 @@
 /** Random histories of a VM with data, for property tests. Most steps fit the current state. */
 import * as fc from 'fast-check';
 import { SnapshotControl } from '../../control/snapshots.ts';
+import { isPending } from '../../model/snapshot/snapshot.ts';
 import { vmVolumes } from '../../model/vm/vm.ts';
 import type { Command } from '../command.ts';
+import { renewableRound } from './renewal.ts';
 import { newestReplica } from './replicas.ts';
 import { DataCluster } from './test-cluster.ts';
 
@@ -41,6 +43,16 @@ const COMMANDS: readonly Move[] = [
     id: snapshot(lab, pick),
     since: snapshot(lab, pick),
   }),
+  (lab) => {
+    // The next round is requested, and finds nothing written.
+    lab.settle(400);
+    lab.wallMs += 400_000;
+    for (const decision of new SnapshotControl().plan(lab.state, 0, { wallMs: lab.wallMs }))
+      if (decision.type === 'command') lab.apply(decision.command);
+    const round = lab.all().find((one) => isPending(one) && one.purpose === 'replica');
+    const last = round && renewableRound(lab.state, round);
+    return last && { type: 'snapshotUnchanged', hostId: last.hostId, id: round.id, since: last.id };
+  },
   (lab, pick) => ({ type: 'vmRestore', name: 'db', snapshot: snapshot(lab, pick) }),
   (lab, pick) => ({ type: 'volumeRestore', uid: volume(lab, pick), snapshot: snapshot(lab, pick) }),
   (lab, pick) => ({ type: 'volumeRestore', uid: volume(lab, pick), snapshot: snapshot(lab, pick), as: 'copy' }),
@@ -50,9 +62,8 @@ const COMMANDS: readonly Move[] = [
   (lab, pick) => ({ type: 'volumeDetach', uid: volume(lab, pick) }),
   (lab, pick) => ({ type: 'volumeAttach', name: 'db', uid: volume(lab, pick) }),
   () => ({ type: 'volumeRecreate', name: 'db' }),
+  () => ({ type: 'volumeCreateDetached', name: 'spare', sizeMib: 8, fsType: 'ext4' }),
   (lab) => {
-    if (lab.state.vm('other') !== undefined)
-      return { type: 'volumeCreateDetached', name: 'spare', sizeMib: 8, fsType: 'ext4' };
     if (lab.state.vm('copy') !== undefined) return { type: 'vmRename', name: 'copy', to: 'other' };
     return { type: 'vmClone', name: 'db', to: 'copy', uid: 'uid-copy', power: 'stopped' };
   },
