@@ -206,7 +206,9 @@ export async function benchBackups(): Promise<Figure[]> {
   await using stack = new AsyncDisposableStack();
   const directory = await scratch({ teardown: (work: () => unknown) => stack.defer(async () => void (await work())) });
   const systemPath = process.env['PATH'];
-  stack.defer(() => void (process.env['PATH'] = systemPath));
+  stack.defer(() => {
+    process.env['PATH'] = systemPath;
+  });
   process.env['PATH'] = `${dirname(restics().at(-1)?.path ?? '')}:${systemPath}`;
   const path = join(directory, 'image');
   const figures = await besidePlain(directory, path, await fullImage(path, Math.ceil(DATA_MIB / 10)));

@@ -64,6 +64,8 @@ const COMMANDS: readonly Move[] = [
   () => ({ type: 'volumeRecreate', name: 'db' }),
   () => ({ type: 'volumeCreateDetached', name: 'spare', sizeMib: 8, fsType: 'ext4' }),
   (lab) => {
+    // A second clone would have the same uid.
+    if (lab.state.vm('other') !== undefined) return undefined;
     if (lab.state.vm('copy') !== undefined) return { type: 'vmRename', name: 'copy', to: 'other' };
     return { type: 'vmClone', name: 'db', to: 'copy', uid: 'uid-copy', power: 'stopped' };
   },

@@ -39,10 +39,7 @@ t.test('what cannot work is refused with a way out', async (t) => {
 
   const volumes = [{ name: 'data', sizeMib: 100 }];
   const other = new TwoPools({ source: { kind: 'inline', hypervisor: 'firecracker', volumes } });
-  t.match(
-    said(other.ask()),
-    /firecracker cannot move the disk of a running VM: first run `n3xctl vm stop db --wait`$/,
-  );
+  t.match(said(other.ask()), /firecracker cannot move the disk of a running VM: first run `n3xctl vm stop db --wait`$/);
   other.stop();
   t.equal(said(other.ask()), 'ok');
 });
