@@ -114,7 +114,7 @@ async function besidePlain(directory: string, path: string, image: Image): Promi
     await must(['cmp', path, copy], SLOW);
   }
   return Object.entries({ 'first backup': times.backup, restore: times.restore }).flatMap(([what, { n3x, plain }]) => {
-    const name = `${what} of ${image.bytes / MIB} MiB, time relative to plain restic`;
+    const name = `${what} of ${image.bytes / MIB} MiB, time relative to plain ${restics().at(-1)?.version}`;
     return [
       { name, value: Math.round((100 * median(n3x)) / median(plain)) / 100, unit: '', aim: 'at most 1' },
       { name: `${name}: n3x`, value: round(median(n3x)), unit: 's' },

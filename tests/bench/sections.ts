@@ -132,7 +132,7 @@ export const SECTIONS = {
   backups: {
     title: 'Backups and restores, compared with plain restic',
     about:
-      "n3xd's code for backups runs in the benchmark's process, with a repository in a directory. Both use the newest restic of conda-forge. Plain restic gets the same image as one file, and both restores end with a sync. The data is random, and `N3X_BACKUP_MIB` sets its size. Times are medians of three. The volume of 2 TiB is sparse, and has one block of data in each of its pieces.",
+      "n3xd's code for backups runs in the benchmark's process, with a repository in a directory. Plain restic gets the same image as one file, and both restores end with a sync. The data is random, and `N3X_BACKUP_MIB` sets its size. Times are medians of three. The volume of 2 TiB is sparse, and has one block of data in each of its pieces.",
   },
   large: {
     title: 'A large backup',
