@@ -1,7 +1,6 @@
 /** Runners of the usual forms start as before, and cloud-hypervisor gets a terminal. */
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Readable } from 'node:stream';
 import t, { type Test } from 'tap';
 import { exec } from '../../../base/exec.ts';
 import { scratch } from '../../../base/test-scratch.ts';
@@ -26,14 +25,11 @@ async function outputOf(t: Test, script: string, started?: string): Promise<stri
   await adaptStart({ layout, store }, { name: 'web' }, runner, false);
   const program = join(started === undefined ? runner : await runnerOf(join(root, 'new'), started), 'bin/microvm-run');
   const [first = '', ...words] = await startCommand(layout, 'web', program);
-  const input = Readable.from(['typed\n']);
-  const { stdout, stderr } = await exec(
-    ['sh', '-c', '{ cat; sleep 1; } | "$@"', 'sh', 'setsid', '-w', first, ...words],
-    {
-      timeoutMs: 60_000,
-      input,
-    },
-  );
+  // As with a console, the input never ends.
+  const typing = 'mkfifo "$0"; exec <>"$0"; echo typed >&0; exec setsid -w "$@"';
+  const { stdout, stderr } = await exec(['sh', '-c', typing, join(root, 'input'), first, ...words], {
+    timeoutMs: 60_000,
+  });
   return stdout + stderr;
 }
 
