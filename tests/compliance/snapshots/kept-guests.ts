@@ -3,11 +3,11 @@ import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { execPiped } from '@n3x/agent/base/exec';
 import { readProcess } from '@n3x/agent/base/process-identity';
-import { withControl } from '@n3x/agent/drivers/guests/guest-pause';
+import { hasDiskControl, withControl } from '@n3x/agent/drivers/guests/guest-pause';
 import { type DiskGuest, diskGuestCommand, diskGuestIn } from '@n3x/agent/drivers/guests/test-disk-guest';
 import { Layout } from '@n3x/agent/drivers/microvm/layout';
 import { startCommand } from '@n3x/agent/drivers/microvm/start-files';
-import { endStorageDaemon } from '@n3x/agent/drivers/microvm/storage-daemon';
+import { endStorageDaemon, findStorageDaemon } from '@n3x/agent/drivers/microvm/storage-daemon';
 import { request } from '@n3x/agent/drivers/qmp/request';
 import type { VolumeStore } from '@n3x/agent/drivers/storage/volumes/volume-store';
 import { adaptStart } from '@n3x/agent/drivers/vm/start/adapted-start';
@@ -19,12 +19,13 @@ import { UNPRIVILEGED, type ViewHosts } from './view-hosts.ts';
 export type Hypervisor = 'qemu' | 'cloud-hypervisor';
 
 const WAIT_MS = 60_000;
-/** It only lets itself be paused, as cloud-hypervisor does. */
+/** It only lets itself be paused and takes disks, as cloud-hypervisor does. */
 const HYPERVISOR = `use IO::Socket::UNIX; unlink 'api.sock'; my ($api, $state) = (IO::Socket::UNIX->new(Local => 'api.sock', Listen => 8), 'Running');
   open(my $name, '>', '/proc/self/comm'); syswrite($name, 'hypervisor'); $/ = "\\r\\n\\r\\n";
   while (my $client = $api->accept) { while (<$client>) {
     $state = 'Paused' if /vm.pause/; $state = 'Running' if /vm.resume/;
-    my $body = /vm.info/ ? qq({"state": "$state", "config": {}}) : '';
+    read($client, $disks[@disks], $1) if /vm.add-disk.*Length: (\\d+)/s;
+    my $body = /vm.info/ ? qq({"state": "$state", "config": {"disks": [@{[join ',', @disks]}]}}) : '';
     print $client "HTTP/1.1 200 OK\\r\\nContent-Length: ", length $body, "$/$body";
   } }`;
 
@@ -39,7 +40,7 @@ async function servedGuest(directory: string, command: readonly string[]): Promi
     // n3x ends the server with its last export.
     await ask('nbd-server-start', { addr: { type: 'unix', data: { path: 'views.sock' } } }).catch(() => undefined);
     const exports = (await ask('query-block-exports')) as { id: string; 'node-name': string }[];
-    const node = exports.find(({ id }) => id === `disk${drive}`)?.['node-name'];
+    const node = exports.find(({ id }) => id === `disk${drive}` || id === `diskv1-${drive}`)?.['node-name'];
     await ask('block-export-add', { type: 'nbd', id: 'test', name: 'test', 'node-name': node, writable: true });
     await writeFile(join(directory, 'lines'), `${line}\n`);
     await tool(
@@ -68,8 +69,7 @@ async function servedGuest(directory: string, command: readonly string[]): Promi
     shutDown: () => Promise.resolve(child.kill('SIGTERM')).then(ended),
     async end() {
       // Its keeper must then end the hypervisor.
-      if ((await readProcess(pid)) !== undefined)
-        process.kill(Number(await readFile(join(directory, 'n3x-served.pid'), 'utf8')), 'SIGKILL');
+      if ((await readProcess(pid)) !== undefined) process.kill((await findStorageDaemon(directory)) ?? pid, 'SIGKILL');
       await ended();
     },
   };
@@ -106,6 +106,7 @@ export async function keptGuest(
   await adaptStart({ layout, store }, vm, runner, false);
   const words = [...UNPRIVILEGED, ...(await startCommand(layout, 'db', join(runner, 'bin/microvm-run')))];
   const guest = await (hypervisor === 'qemu' ? diskGuestIn : servedGuest)(layout.directory('db'), words);
+  if (!(await hasDiskControl(guest))) return guest;
   // A real guest needs longer than that for its first write.
   await until('its writes are recorded', WAIT_MS, async () => {
     const nodes = JSON.stringify(await guest.ask('query-named-block-nodes'));

@@ -107,7 +107,7 @@ async function hostOf(t: Test) {
     },
     take(taken: readonly Taken[], guest?: RunningGuest, abort = signal, more = {}) {
       const hold = <T>(_: string, work: (found: RunningGuest | undefined) => Promise<T>) => work(guest);
-      const context = { volumes: store, snapshots, mirrors, guests: { hold } };
+      const context = { volumes: store, snapshots, mirrors, journal, guests: { hold } };
       const action = { type: 'take', id: 's2', vm: 'db', volumes: taken, ...more } as const;
       return takeSnapshot(context, action, { copies: new LiveCopies(journal), fragmented: new Set(), signal: abort });
     },

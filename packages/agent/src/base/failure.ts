@@ -1,6 +1,7 @@
 /** Failures of driver actions that the cluster reports to users. */
 
 import { N3xError } from '@n3x/core/base/errors';
+import type { RESTART_NEEDED } from '@n3x/core/model/volume/hot-plug';
 import { type CANCELLED, type DriverOutcome, type NO_LEASE, PORT_IN_USE } from '@n3x/core/ports/driver';
 import type { DISK_FULL, UNCHANGED } from '@n3x/core/ports/snapshots';
 import { errorCode } from './files.ts';
@@ -8,6 +9,7 @@ import { errorCode } from './files.ts';
 /** Stable names for problems of a VM on its host. */
 export type FailureReason =
   | typeof UNCHANGED
+  | typeof RESTART_NEEDED
   | 'FlakeNotFound'
   | 'AttributeMissing'
   | 'BuildFailed'

@@ -3,10 +3,10 @@ import type { VmView } from '@n3x/core/api/schemas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { wantedSpec } from '@n3x/core/model/pending/pending';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
-import { hotPluggedVolumes, plugProblem } from '@n3x/core/model/volume/hot-plug';
+import { hotPluggedVolumes, needsRestartFor } from '@n3x/core/model/volume/hot-plug';
 import { pendingProblem } from '@n3x/core/notes/pending';
 
-/** Returns the names of the new volumes that cannot be hot-plugged into the running guest. */
+/** Returns the names of the new volumes for which the running guest needs a restart. */
 function waitingVolumes(vm: Vm): string[] {
   const { spec, status, power } = vm;
   // The uids of the volumes that were added after the guest's process had started.
@@ -14,7 +14,7 @@ function waitingVolumes(vm: Vm): string[] {
   if (addedSinceBoot.length === 0 || spec.source.kind !== 'inline' || power !== 'running') return [];
   const { source } = spec;
   return vmVolumes(vm).flatMap(({ uid, name }) =>
-    addedSinceBoot.includes(uid) && plugProblem(source, name) ? name : [],
+    addedSinceBoot.includes(uid) && needsRestartFor(source, name) ? name : [],
   );
 }
 

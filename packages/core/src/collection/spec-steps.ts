@@ -9,7 +9,7 @@ import { volumeSpecs } from '../machine/volume/volumes.ts';
 import { wantedSpec } from '../model/pending/pending.ts';
 import { type Vm, type VmSpec, type Volume, withVolumeSpecs } from '../model/vm/vm.ts';
 import { whileStoppedText } from '../model/vm/ways-around.ts';
-import { plugProblem } from '../model/volume/hot-plug.ts';
+import { needsRestartFor } from '../model/volume/hot-plug.ts';
 
 const namesOf = (volumes: readonly Volume[]) => volumes.map(({ name }) => name);
 
@@ -72,9 +72,7 @@ export function specSteps(state: ClusterState, vm: Vm, spec: VmSpec, atNextStart
   if (refusal !== undefined) return refusal;
   const createSteps = unmounted.map((volume): Step => ({ type: 'volumeCreate', name, volume }));
   const specAfterCreation = withVolumeSpecs(vm.spec, volumesAfterCreation);
-  // A running guest that cannot hot-plug a new disk must restart to get it.
-  const needsRestart =
-    !atNextStart && vm.power === 'running' && added.some((one) => plugProblem(source, one.name) !== undefined);
+  const needsRestart = !atNextStart && vm.power === 'running' && added.some((one) => needsRestartFor(source, one.name));
   if (!needsRestart && same(wantedSpec({ ...vm, spec: specAfterCreation }), spec)) return createSteps;
   // If the update would not cause a new build by itself, force one to get that restart.
   return [...createSteps, update(spec, needsRestart && !needsBuild(specAfterCreation, spec))];

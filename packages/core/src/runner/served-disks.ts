@@ -4,7 +4,13 @@
  */
 
 /** The files of a storage daemon, in the directory of its VM. */
-export const STORAGE_DAEMON = { prefix: 'n3x-served-', control: 'n3x-served.sock', pid: 'n3x-served.pid' } as const;
+export const STORAGE_DAEMON = {
+  prefix: 'n3x-served-',
+  control: 'n3x-served.sock',
+  pid: 'n3x-served.pid',
+  /** Its keeper leaves this when the daemon has ended before the guest. */
+  lost: 'n3x-served.lost',
+} as const;
 
 /** A word as `lib.escapeShellArg` writes it. */
 const WORD = /(?:'[^']*'|\\'|[^\s'\\])+/g;
@@ -51,9 +57,9 @@ export function disksIn(command: string): RunnerDisk[] {
   });
 }
 
-/** The socket on which the daemon serves the disk with this place among the served ones. */
-export function servedSocket(position: number): string {
-  return `${STORAGE_DAEMON.prefix}${position}.sock`;
+/** The socket on which the daemon serves the disk with this place among the served ones, or a later one with this uid. */
+export function servedSocket(key: number | string): string {
+  return `${STORAGE_DAEMON.prefix}${key}.sock`;
 }
 
 /** The command in which these disks come from the daemon. They keep their order, and so their names in the guest. */

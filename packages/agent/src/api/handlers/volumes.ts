@@ -249,16 +249,21 @@ function hotplugNotes({ name: vm, spec, replication }: Vm, name: string): string
   const { source } = spec;
   if (source.kind !== 'inline') return [];
   const { mountPoint } = source.volumes.find((one) => one.name === name) ?? {};
-  const serial = diskSerial(name);
   const problem = plugProblem(source, name);
+  const restart = `\`n3xctl vm restart ${vm}\``;
+  const serial = diskSerial(name);
   const mount = `mkdir -p ${mountPoint} && mount /dev/disk/by-id/*[-_]${serial} ${mountPoint}`;
+  const plugged =
+    source.boot === undefined
+      ? [`the running guest gets the disk, and mounts it at its next start: ${restart}`]
+      : [
+          `the running guest gets the disk with the serial number ${serial}`,
+          mountPoint && `cloud-init mounts it at the next start of the VM. To mount it now, run in the guest: ${mount}`,
+        ];
   return [
-    problem === undefined
-      ? `the running guest gets the disk with the serial number ${serial}`
-      : `${vm} keeps running without the disk, because ${problem}. It gets the disk at its next start: \`n3xctl vm restart ${vm}\``,
-    problem === undefined &&
-      mountPoint &&
-      `cloud-init mounts it at the next start of the VM. To mount it now, run in the guest: ${mount}`,
+    ...(problem === undefined
+      ? plugged
+      : [`${vm} keeps running without the disk, because ${problem}. It gets the disk at its next start: ${restart}`]),
     replication && `${vm} can fail over again once its next replica has the new volume`,
   ].filter((one) => typeof one === 'string');
 }

@@ -131,19 +131,27 @@ export async function findRawDisk(
   return found.length === 1 ? found[0] : undefined;
 }
 
+/** The disks of cloud-hypervisor, and whether it has `image` open as each. */
+export async function cloudDisks({ pid }: Pick<RunningGuest, 'pid'>, image: string) {
+  const text = await withApi(pid, undefined, (lines, api) => askApi(lines, api.describe, ANSWER_TIMEOUT_MS));
+  const disks = text === undefined ? [] : (infoSchema.parse(parseJson(text)).config.disks ?? []);
+  const isImage = await matcherOf({ pid }, image);
+  return await Promise.all(disks.map(async ({ id, path }) => ({ id, isImage: path ? await isImage(path) : false })));
+}
+
+/** Sends a request to cloud-hypervisor. */
+export async function changeCloud({ pid }: Pick<RunningGuest, 'pid'>, verb: string, body: object): Promise<void> {
+  const request = requestText(`PUT /api/v1/vm.${verb}`, JSON.stringify(body));
+  if ((await withApi(pid, undefined, (lines) => askApi(lines, request, ANSWER_TIMEOUT_MS))) === undefined)
+    throw new Error('it has no API socket');
+}
+
 /** Needs cloud-hypervisor 50. */
-async function resizeByHttp({ pid }: RunningGuest, image: string, bytes: number): Promise<void> {
-  await withApi(pid, undefined, async (lines, api) => {
-    const { config } = infoSchema.parse(parseJson(await askApi(lines, api.describe, ANSWER_TIMEOUT_MS)));
-    const target = await stat(image);
-    for (const { id, path } of config.disks ?? []) {
-      const file = path ? await stat(resolveProcessPath(pid, path)).catch(() => undefined) : undefined;
-      if (file?.dev !== target.dev || file.ino !== target.ino) continue;
-      // It sets the length of the file, and would cut one that is longer.
-      const body = JSON.stringify({ id, desired_size: Math.max(bytes, file.size) });
-      await askApi(lines, requestText('PUT /api/v1/vm.resize-disk', body), ANSWER_TIMEOUT_MS);
-    }
-  });
+async function resizeByHttp(guest: RunningGuest, image: string, bytes: number): Promise<void> {
+  // It sets the length of the file, and would cut one that is longer.
+  const size = Math.max(bytes, (await stat(image)).size);
+  for (const { id, isImage } of await cloudDisks(guest, image))
+    if (isImage) await changeCloud(guest, 'resize-disk', { id, desired_size: size });
 }
 
 /** Shows the guest the size that its image has now. Guests of other hypervisors see it at their next start. */

@@ -6,7 +6,7 @@ import type { TreeEntry } from '../../base/tree.ts';
 const FILES = [
   /^(?:n3x|n3x-host|addresses|built|cdroms|guest|guest-switch|killed|live|places|taps)\.json$/,
   /^(?:flake|switch|lease-lost|n3x-only|n3x\.args|devices\.cfg|programs\.env|runner\.nix)$/,
-  /^n3x-(?:run|keeper\.pl|terminal\.pl|changes)$/,
+  /^n3x-(?:run|keeper\.pl|terminal\.pl|changes|served\.lost)$/,
   /^n3x-changes\.tmp$/,
   /^\.n3x-(?:paused|frozen|copying|pool-full)$/,
   /^\.export-[0-9a-f-]{36}$/,

@@ -137,7 +137,10 @@ const TABLE = {
   'nbd-server-start': takes<{ addr: { type: 'unix' | 'inet'; data: Options } }>(),
   'nbd-server-stop': noArguments,
   'block-export-add': takes<
-    Id & { type: 'nbd'; 'node-name': string; name: string; writable: boolean; bitmaps?: string[] }
+    Id & { 'node-name': string; writable: boolean } & (
+        | { type: 'nbd'; name: string; bitmaps?: string[] }
+        | { type: 'vhost-user-blk'; addr: Options }
+      )
   >(),
   'block-export-del': takes<Id & { mode: 'hard' }>(),
   'query-block-exports': noArguments.returns(z.array(z.object({ id: z.string() }))),

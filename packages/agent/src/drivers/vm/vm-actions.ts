@@ -304,6 +304,10 @@ export class VmActions {
     if (running === undefined) return;
     await volumes.attach(action, (image) => layout.path(name, image));
     await (await import('./start/adapted-start.ts')).abandonChanges(this.#declaredHost, action);
+    if (action.source.hypervisor === 'cloud-hypervisor') {
+      const { addCloudDisks } = await import('./start/late-disks.ts');
+      return await addCloudDisks(this.#declaredHost.store, { name, pid: running.pid }, action.volumes);
+    }
     const support = await (await import('./start-io.ts')).volumeSupport(this.#context, name, action.volumes);
     await (await import('./boot/plug.ts')).plugDisks(action, running.pid, support);
   }

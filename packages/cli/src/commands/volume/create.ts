@@ -2,7 +2,7 @@
 
 import type { RouteBodyInput } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
-import { ADDING_VOLUME, plugProblem, VOLUME_FAILED } from '@n3x/core/model/volume/hot-plug';
+import { ADDING_VOLUME, plugProblem, RESTART_NEEDED, VOLUME_FAILED } from '@n3x/core/model/volume/hot-plug';
 import { smallDiskNotes } from '@n3x/core/model/volume/root-disk';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
@@ -39,7 +39,10 @@ function waitForDisk(context: Context, name: string, uid: string, deadline: Dead
     const canHotPlug = source.kind === 'inline' && plugProblem(source, volume?.name ?? '') === undefined;
     const isHostApplying = reason === ADDING_VOLUME || (vm.revision?.state === 'pending' && vm.power === 'running');
     // Keep polling until the volume exists and, if the running guest can take it, the host has plugged it in.
-    return volume?.created === false || (canHotPlug && isHostApplying) ? undefined : true;
+    if (volume?.created === false || (canHotPlug && isHostApplying)) return undefined;
+    // Only the host knows whether cloud-hypervisor can take the disk.
+    if (canHotPlug && reason === RESTART_NEEDED) context.warn([`${name} ${printable(message)}`]);
+    return true;
   };
   return pollWithProgress(context, deadline, () => ({ what: `volume ${uid} of vm ${name}`, show: hint }), check);
 }

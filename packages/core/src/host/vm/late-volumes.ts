@@ -52,10 +52,12 @@ export function withLateVolumes(turn: Turn, vm: Vm, found: ObservedVm | undefine
     );
   }
   const needingRestart = late.filter(({ name }) => plugProblem(source, name) !== undefined).map(({ name }) => name);
-  const settledStep =
-    needingRestart.length === 0
-      ? step
-      : withReason(RESTART_NEEDED, `gets its volume ${needingRestart.join(', ')} at its next start`);
+  const unmounted = source.boot === undefined ? late.map(({ name }) => name) : [];
+  const atNextStart = (verb: string, names: readonly string[]): Step | undefined =>
+    names.length === 0
+      ? undefined
+      : withReason(RESTART_NEEDED, `${verb} its volume ${names.join(', ')} at its next start`);
+  const settledStep = atNextStart('gets', needingRestart) ?? atNextStart('mounts', unmounted) ?? step;
   const { name, uid, epoch, volumes: all = [] } = driverVm(vm, vm.assignment?.epoch ?? 0);
   // Skip volumes that are moving to another pool: the action would link the image that they are leaving.
   const notMoving = late.flatMap((one) => (one.poolMove === undefined ? one.uid : []));
@@ -65,5 +67,6 @@ export function withLateVolumes(turn: Turn, vm: Vm, found: ObservedVm | undefine
   const attempt = backoff.attempt(name, 'plug', purposeOf(action));
   if (attempt === undefined) return { ...withReason(ADDING_VOLUME, 'gives the guest its new disk'), action };
   if (attempt.failure === undefined) return settledStep;
+  if (attempt.failure.reason === RESTART_NEEDED) return withReason(RESTART_NEEDED, attempt.failure.message);
   return { ...withReason(VOLUME_FAILED, attempt.failure.message), ...(nowMs >= attempt.notBeforeMs && { action }) };
 }

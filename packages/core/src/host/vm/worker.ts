@@ -11,6 +11,7 @@ import { graceMsOnHost } from '../../machine/vm/grace.ts';
 import type { ClusterSources } from '../../model/cluster/sources.ts';
 import type { HostFacts } from '../../model/host/host.ts';
 import { streamOf } from '../../model/move/move.ts';
+import { isOrderly } from '../../model/vm/run-state.ts';
 import { asRunning, runningLinksOf } from '../../model/vm/running-links.ts';
 import type { Vm } from '../../model/vm/vm.ts';
 import { isWatched } from '../../model/vm/vm.ts';
@@ -287,7 +288,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
 
   #perform(action: DriverAction): void {
     this.host.ports.journal.log('info', 'host.action', { vm: vmNameOf(action), action: action.type });
-    if (action.type === 'stop' && action.crashed !== undefined)
+    if (action.type === 'stop' && action.crashed !== undefined && !isOrderly(action.crashed))
       this.host.ports.journal.log('warn', 'host.guestCrashed', { vm: action.name, runState: action.crashed });
     this.begin(this.host.ports.driver, action);
     // The new action should be reported.

@@ -20,6 +20,8 @@ export const POWERED_OFF = 'powered-off';
  * for a virtiofsd that has ended.
  */
 export const REBOOTING = 'rebooting';
+/** n3x's own state for a guest whose storage daemon has ended. It would wait for its disks for ever. */
+export const DISKS_LOST = 'disks-lost';
 
 /** States that only a command on the monitor, or an argument of QEMU, brings about. */
 const ORDERED: ReadonlySet<string> = new Set([
@@ -60,6 +62,7 @@ export function standstillOf(runState: string): Standstill {
   if (runState === POWERED_OFF) return { reason: 'PoweredOff', message: 'the guest has powered off' };
   if (runState === REBOOTING)
     return { reason: 'Rebooting', message: 'the guest reboots, and needs a new process for that' };
+  if (runState === DISKS_LOST) return { reason: CRASHED, message: 'the storage daemon of its disks has ended' };
   if (runState === 'io-error') {
     const message =
       'the guest is paused, because the disk with its volumes is full: free some space on this host, and the guest continues. On LVM or ZFS, a failing disk pauses it too';

@@ -16,11 +16,17 @@ export function hotPluggedVolumes({ revision }: Pick<Vm, 'revision'>, runner: st
   return revision?.live !== undefined && revision.live.runner === runner ? revision.live.volumes : [];
 }
 
-/** Why a running guest cannot get the volume with this name; undefined when it can. */
-export function plugProblem({ boot, volumes }: InlineSource, name: string): string | undefined {
+/** Why a running guest cannot get the disk of the volume with this name; undefined when it can. */
+export function plugProblem({ boot, volumes, hypervisor }: InlineSource, name: string): string | undefined {
+  if (hypervisor === 'cloud-hypervisor') return undefined;
   if (boot === undefined) return 'a NixOS guest gets its disks and mounts from its build';
   const bus = volumes.find((one) => one.name === name)?.bus ?? boot.diskBus;
   return bus === 'virtio' || bus === 'scsi' ? undefined : `QEMU cannot add a disk to a running ${bus} controller`;
+}
+
+/** Whether a running guest needs a restart to have all of a new volume. A NixOS guest has its mounts from its build. */
+export function needsRestartFor(source: InlineSource, name: string): boolean {
+  return source.boot === undefined || plugProblem(source, name) !== undefined;
 }
 
 /** The serial number by which a guest finds the disk of a volume. It has at most 20 characters. */

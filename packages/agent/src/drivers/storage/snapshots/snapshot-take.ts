@@ -4,15 +4,23 @@
  */
 
 import { assert } from '@n3x/core/base/assert';
+import { describeError } from '@n3x/core/base/errors';
 import type { Moment } from '@n3x/core/model/snapshot/snapshot';
 import { TPM_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import type { HostVolume } from '@n3x/core/model/volume/volume';
+import type { JournalPort } from '@n3x/core/ports/journal';
 import { type SnapshotAction, UNCHANGED } from '@n3x/core/ports/snapshots';
 import { open } from '../../../base/disk.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { findDisk, noDrive } from '../../guests/guest-disks.ts';
+import { cloudDisks, findDisk, noDrive } from '../../guests/guest-disks.ts';
 import { FREEZE_LIMIT_MS, whileFrozen } from '../../guests/guest-freeze.ts';
-import { PAUSE_LIMIT_MS, requirePauseSupport, whilePaused, withControl } from '../../guests/guest-pause.ts';
+import {
+  hasDiskControl,
+  PAUSE_LIMIT_MS,
+  requirePauseSupport,
+  whilePaused,
+  withControl,
+} from '../../guests/guest-pause.ts';
 import type { Guests, RunningGuest } from '../../guests/running-guests.ts';
 import type { Qmp } from '../../qmp/qmp.ts';
 import { TrackedDisk } from '../changes/tracked-disk.ts';
@@ -80,6 +88,7 @@ export interface TakeContext {
   readonly volumes: VolumeStore;
   readonly snapshots: SnapshotStore;
   readonly guests: Guests;
+  readonly journal: JournalPort;
   readonly mirrors?: Pick<MirrorData, 'hold'>;
 }
 
@@ -180,7 +189,7 @@ async function attempt(context: TakeContext, action: TakeAction, copying: Copyin
   const make = (capture: (parts: Parts) => Promise<Moment>) =>
     snapshots.make(id, action.volumes, async (targets) => {
       const parts = partsOf(targets);
-      if (mayStayView) await setMarks(context.volumes.cluster, action, guest, { unmirrored, drives, targets });
+      if (mayStayView) await setMarks(context, action, guest, { unmirrored, drives, targets });
       await using captures = new AsyncDisposableStack();
       for (const folder of parts.folders) captures.use(folder);
       const moment = await capture(parts);
@@ -216,7 +225,7 @@ async function attempt(context: TakeContext, action: TakeAction, copying: Copyin
 
 /** Sets the marks by which the next backup or replica finds its changes. One without a mark compares all data. */
 async function setMarks(
-  cluster: string,
+  { volumes: { cluster }, journal }: TakeContext,
   { id: moment, volumes }: TakeAction,
   guest: RunningGuest | undefined,
   found: { unmirrored: readonly FoundVolume[]; drives: readonly Drive[]; targets: readonly PooledImage[] },
@@ -231,7 +240,9 @@ async function setMarks(
         guest === undefined ? file && TrackedDisk.atRest(file.directory) : await TrackedDisk.of(guest, source);
       await disk?.mark(part, { cluster, moment, position, bytes: source.bytes });
     };
-    await mark().catch(() => undefined);
+    await mark().catch((error: unknown) =>
+      journal.log('warn', 'snapshot.notMarked', { snapshot: moment, uid, error: describeError(error) }),
+    );
   }
 }
 
@@ -250,8 +261,12 @@ async function whyNoDrive(
   { uid, name }: Pick<HostVolume, 'uid' | 'name'>,
   image: string,
 ): Promise<'unplugged' | 'readOnly'> {
-  if (guest.hypervisor !== 'qemu') {
-    const { hypervisor, unserved } = guest;
+  const { hypervisor, unserved } = guest;
+  const canAsk = await hasDiskControl(guest);
+  const disk = canAsk ? await withControl(guest, (control) => findDisk(control, guest, image)) : undefined;
+  if (disk === undefined && hypervisor !== 'qemu') {
+    const isKnown = hypervisor === 'cloud-hypervisor' && late.includes(uid);
+    if (isKnown && !(await cloudDisks(guest, image)).some(({ isImage }) => isImage)) return 'unplugged';
     const otherwise = `stop ${guest.name} first, or use a pool on XFS, btrfs, ZFS or LVM thin`;
     const why =
       unserved?.[uid] === undefined
@@ -263,7 +278,6 @@ async function whyNoDrive(
         : `${hypervisor} cannot copy the volumes of a running VM: ${otherwise}`;
     throw new DriverFailure('Unsupported', message, false);
   }
-  const disk = await withControl(guest, (control) => findDisk(control, guest, image));
   if (disk === undefined && late.includes(uid)) return 'unplugged';
   if (disk === undefined) throw noDrive(guest.name, name);
   if (disk.isReadOnly) return 'readOnly';

@@ -236,7 +236,11 @@ export class Transfers {
     const atMs = await resumeMoved(qemu);
     await acceptVolumes();
     // Without its marks, the next backup and replica compare all data.
-    if (session !== undefined) await this.#keepMarks(action, session).catch(() => undefined);
+    if (session !== undefined) {
+      await this.#keepMarks(action, session).catch((error: unknown) =>
+        this.#context.journal.log('warn', 'microvm.marksNotKept', { vm: name, message: describeError(error) }),
+      );
+    }
     await discard(layout.path(name, START_ARGUMENTS));
     await layout.updateMarkerEvenIfFull(name, (marker) => ({
       ...marker,

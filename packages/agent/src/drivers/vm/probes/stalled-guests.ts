@@ -4,14 +4,15 @@
  * without it.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { standstillOf } from '@n3x/core/model/vm/run-state';
+import { DISKS_LOST, standstillOf } from '@n3x/core/model/vm/run-state';
 import { bootMs } from '../../../base/boot-clock.ts';
 import { exists } from '../../../base/files.ts';
 import { isOnCopy } from '../../guests/guest-disks.ts';
 import { isPausedAt, withApi } from '../../guests/http-apis.ts';
 import { noteFile } from '../../guests/running-guests.ts';
+import { hasEnded } from '../../microvm/storage-daemon.ts';
 import { LineSocket } from '../../qmp/line-socket.ts';
-import { controlSocket, resolveProcessPath } from '../../qmp/process-arguments.ts';
+import { controlSocket, resolveProcessPath, storageDaemonSocket } from '../../qmp/process-arguments.ts';
 import { Qmp } from '../../qmp/qmp.ts';
 import type { RoomGuard } from './room-guard.ts';
 
@@ -20,6 +21,8 @@ const RETRY_MS = 200;
 const ANSWER_TIMEOUT_MS = 2_000;
 /** Time in ms to wait for the control socket. A runner's shutdown script may keep it for 15 s at a time. */
 const SOCKET_WAIT_MS = 20_000;
+/** Time in ms for which QEMU may wait for its keeper. That gives up earlier, unless a disk hangs. */
+const SAVING_MS = 30_000;
 const TPM_LOST = 'its TPM has ended: check that its pool has free space, and restart the VM';
 const NEARLY_FULL =
   'the guest is paused, because the disk with its images is nearly full: free some space on this host, and the guest continues';
@@ -30,6 +33,8 @@ const RAN_FULL =
 interface Finding {
   readonly runState?: string;
   readonly problem?: string | undefined;
+  /** Since when its keeper has been seen saving the changes of its disks (../start/keeper.pl), on the boot clock. */
+  readonly savingSinceMs?: number;
 }
 
 /** Whether n3x has paused the guest for a snapshot. */
@@ -42,7 +47,13 @@ async function examineByHttp(pid: number, signal: AbortSignal, guard: Pick<RoomG
   // These APIs serve several clients, so a pause of n3x may begin or end during the question.
   const pause = guard.pause;
   const wasInSnapshot = await isInSnapshot(pid);
-  if ((await withApi(pid, signal, (lines, api) => isPausedAt(lines, api, ANSWER_TIMEOUT_MS))) !== true) return {};
+  // Its keeper would have ended it, unless that was killed too. At a start or an end, the daemon is missing while no API answers.
+  const daemon = await storageDaemonSocket(pid);
+  const ask = () => withApi(pid, signal, (lines, api) => isPausedAt(lines, api, ANSWER_TIMEOUT_MS));
+  const isPaused = await ask();
+  if (daemon !== undefined && (await hasEnded(daemon)) && (await ask()) !== undefined)
+    return { runState: DISKS_LOST, problem: standstillOf(DISKS_LOST).message };
+  if (isPaused !== true) return {};
   if ((guard.pause ?? pause) !== undefined)
     return { runState: 'io-error', problem: (guard.pause ?? pause) === 'late' ? RAN_FULL : NEARLY_FULL };
   if (wasInSnapshot || (await isInSnapshot(pid))) return {};
@@ -50,7 +61,12 @@ async function examineByHttp(pid: number, signal: AbortSignal, guard: Pick<RoomG
 }
 
 /** Tells a guest of QEMU that was paused for lack of disk space to continue. Returns what is still wrong. */
-async function resumeAndExamine(pid: number, signal: AbortSignal, onContinued?: () => void): Promise<Finding> {
+async function resumeAndExamine(
+  pid: number,
+  signal: AbortSignal,
+  { savingSinceMs = bootMs() }: Finding = {},
+  onContinued?: () => void,
+): Promise<Finding> {
   const socket = await controlSocket(pid);
   if (socket === undefined) return {};
   using qmp = await Qmp.greet(await LineSocket.open(socket, signal), ANSWER_TIMEOUT_MS, SOCKET_WAIT_MS);
@@ -67,9 +83,8 @@ async function resumeAndExamine(pid: number, signal: AbortSignal, onContinued?: 
   // so this pause is left over from an earlier n3xd, and is about to be undone.
   if (runState === 'paused' && (await isInSnapshot(pid))) return {};
   const devices = await qmp.execute('query-chardev');
-  // Its keeper is saving the changes of its disks, and then ends it (../start/keeper.pl).
-  const keeper = devices.find(({ label }) => label === 'n3x-keeper');
-  if (runState === 'shutdown' && keeper?.filename.startsWith('disconnected:') === false) return {};
+  const isKept = devices.find(({ label }) => label === 'n3x-keeper')?.filename.startsWith('disconnected:') === false;
+  if (runState === 'shutdown' && isKept && bootMs() - savingSinceMs < SAVING_MS) return { savingSinceMs };
   const tpm = devices.find(({ label }) => label === 'swtpm');
   const problem = tpm?.filename.startsWith('disconnected:') ? TPM_LOST : undefined;
   if (runState === 'running') return { problem };
@@ -127,7 +142,7 @@ export class StalledGuests {
     const previous = this.#findings.get(pid);
     // If another client holds the control socket, or the process has ended, the next attempt will tell.
     const { signal } = asking;
-    const examining = guard ? examineByHttp(pid, signal, guard) : resumeAndExamine(pid, signal, onContinued);
+    const examining = guard ? examineByHttp(pid, signal, guard) : resumeAndExamine(pid, signal, previous, onContinued);
     const finding = await examining.catch(() => undefined);
     this.#pendingQueries.delete(pid);
     if (finding === undefined) return;

@@ -1,7 +1,7 @@
 /** Puts the helpers that a guest needs in front of its hypervisor, just before its start. Its runner stays as it is. */
 import { join } from 'node:path';
 import type { DriverVm } from '@n3x/core/ports/driver';
-import { withServedDisks } from '@n3x/core/runner/served-disks';
+import { STORAGE_DAEMON, withServedDisks } from '@n3x/core/runner/served-disks';
 import { parseStartScript, wrappedScript } from '@n3x/core/runner/start-script';
 import { isFull } from '../../../base/files.ts';
 import { discard, readStored } from '../../../base/guarded-files.ts';
@@ -65,6 +65,7 @@ export async function adaptStart(
     await provide(file, text);
     if (text !== false) wrappers.push([perl ?? '', layout.path(name, file), 'start', ...words.map(String)]);
   };
+  await provide(STORAGE_DAEMON.lost, false);
   await wrap(START_FILES.terminal, isCloud && TERMINAL);
   const limits = [SAFE_NBD_MAJOR, BITMAP.unitBytes, BITMAP.bitsMax];
   await wrap(START_FILES.keeper, (isQemuKept || daemon.length > 0) && KEEPER, ...limits, daemon.length, ...daemon);

@@ -11,7 +11,8 @@ use IO::Handle;
 use Socket;
 my ($stage, $safe_major, $unit, $bits, $count, @words) = @ARGV;
 my @daemon = splice @words, 0, $count;
-my ($SAVED, $SOCKET, $LIMIT_SECONDS, $RANGES_MAX) = ('n3x-changes', 'n3x-changes.sock', 15, 25_000);
+my ($SAVED, $SOCKET, $LOST) = ('n3x-changes', 'n3x-changes.sock', 'n3x-served.lost');
+my ($LIMIT_SECONDS, $RANGES_MAX) = (15, 25_000);
 
 # Returns the number of a descriptor, which the next program inherits.
 sub passed { fcntl($_[0], F_SETFD, 0); return fileno $_[0] }
@@ -194,6 +195,7 @@ if (@daemon) {
     next if message();
     # The guest would wait for ever. Like this, it has a power cut, and n3x can start it again.
     print STDERR "n3x: the storage daemon of this VM has ended\n";
+    open(my $note, '>', $LOST);
     kill 'KILL', $hypervisor if getppid == $hypervisor;
     exit 1;
   }

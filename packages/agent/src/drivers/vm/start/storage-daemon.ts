@@ -19,18 +19,29 @@ export interface Serving {
   readonly unserved: Readonly<Record<string, string>>;
 }
 
+/** The nodes of a served disk from the bottom up, and its export. `key` tells it from the daemon's other disks. */
+export function servedDisk({ path, isDirect, queues }: Omit<RunnerDisk, 'obstacle'>, key: number | string) {
+  const node = `${STORAGE_DAEMON.prefix}${key}`;
+  const options = { discard: 'unmap', cache: { direct: isDirect } };
+  const file = { driver: 'file', filename: path, ...options };
+  return {
+    nodes: [{ driver: 'raw', 'node-name': node, file, ...options }, passingNode(outletOf(node), node)],
+    exported: {
+      type: 'vhost-user-blk' as const,
+      id: `disk${key}`,
+      'node-name': outletOf(node),
+      addr: { type: 'unix', path: servedSocket(key) },
+      writable: true,
+      // The daemon tells the guest that it has no cache to flush, so it must have none until keeper.pl changes both.
+      writethrough: true,
+      'num-queues': queues,
+    },
+  };
+}
+
 function diskArguments(disk: RunnerDisk, position: number): string[] {
-  const node = `${STORAGE_DAEMON.prefix}${position}`;
-  const options = { discard: 'unmap', cache: { direct: disk.isDirect } };
-  const file = { driver: 'file', filename: disk.path, ...options };
-  const addr = { type: 'unix', path: servedSocket(position) };
-  const exported = { type: 'vhost-user-blk', id: `disk${position}`, 'node-name': outletOf(node), addr };
-  return [
-    ...['--blockdev', JSON.stringify({ driver: 'raw', 'node-name': node, file, ...options })],
-    ...['--blockdev', JSON.stringify(passingNode(outletOf(node), node))],
-    // The daemon tells the guest that it has no cache to flush, so it must have none until keeper.pl changes both.
-    ...['--export', JSON.stringify({ ...exported, writable: true, writethrough: true, 'num-queues': disk.queues })],
-  ];
+  const { nodes, exported } = servedDisk(disk, position);
+  return [...nodes.flatMap((node) => ['--blockdev', JSON.stringify(node)]), '--export', JSON.stringify(exported)];
 }
 
 /**

@@ -3,6 +3,8 @@
  * ended it.
  */
 import { crashIn } from '@n3x/core/model/vm/console-signs';
+import { DISKS_LOST } from '@n3x/core/model/vm/run-state';
+import { STORAGE_DAEMON } from '@n3x/core/runner/served-disks';
 import { isFull } from '../../../base/files.ts';
 import { discard, unlessRefused } from '../../../base/guarded-files.ts';
 import { ticksMs } from '../../../base/process-identity.ts';
@@ -43,8 +45,7 @@ export async function recordRunEnd(
   const isKilledByWatchdog = exit !== undefined && (await wasKilledByWatchdog(layout, fence, run));
   if (isKilledByWatchdog) await noteLostLease(layout, name);
   else await forgetLostLease(layout, name);
-  // In microvm.nix's runners, a panic resets the guest, and the hypervisor then exits as after a shutdown.
-  const crashText = exit?.code === 0 ? crashIn(await consoleEnd(layout.directory(name), run.consoleOffset)) : undefined;
+  const crashText = exit && (await crashOf(layout, name, run, exit));
   // Record a crash like a process that a signal ended, with the kind of crash in place of the signal.
   const crash = crashText && ({ code: null, signal: crashText, unhealthy: true } as const);
   await layout.updateMarkerEvenIfFull(name, (marker) => {
@@ -56,6 +57,12 @@ export async function recordRunEnd(
       ...(endedByItself ? { lastExit: { ...exit, ...crash, atMs: layout.markerMs() } } : {}),
     };
   });
+}
+
+async function crashOf(layout: Layout, name: string, run: Run, { code }: Exit): Promise<string | undefined> {
+  // In microvm.nix's runners, a panic resets the guest, and the hypervisor then exits as after a shutdown.
+  if (code === 0) return crashIn(await consoleEnd(layout.directory(name), run.consoleOffset));
+  return (await layout.has(name, STORAGE_DAEMON.lost)) ? DISKS_LOST : undefined;
 }
 
 async function wasKilledByWatchdog(
