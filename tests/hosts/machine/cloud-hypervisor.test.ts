@@ -1,6 +1,6 @@
 /**
  * A guest of the real cloud-hypervisor, with an image on ext4 and a share, syncs numbered records to both. It lives through
- * backups, replicas, a reboot, a move between pools, a full pool, the end of its storage daemon, and a power cut.
+ * backups, replicas, a reboot, a restore, a move between pools, a full pool, the end of its storage daemon, a power cut and a failover.
  */
 import { globSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -19,6 +19,7 @@ const MIB = 1_048_576;
 const OLD_MIB = 32;
 const HOME = '/var/lib/microvms/web';
 const DAEMON = `$(cat ${HOME}/n3x-served.pid)`;
+const READY = '--feature kvm --ready console:n3x-guest-ready --ready-timeout 10m';
 const timeout = 3 * SLOW_MS;
 t.setTimeout(6 * timeout);
 
@@ -113,10 +114,25 @@ async function replicate(t: Test): Promise<void> {
 }
 
 const STEPS: Readonly<Record<string, (t: Test) => Promise<void>>> = {
+  async 'a running guest gets a new disk, which a snapshot includes'(t) {
+    const source = '--hypervisor cloud-hypervisor --memory 192M --net none --no-ssh --volume data:128M:/data';
+    await scene.ctl(`vm create web ${source} ${READY} --wait`);
+    const shell = await scene.attach();
+    const pid = await pidOfGuest();
+    await scene.ctl('volume create web extra:16M:/extra --wait');
+    const mount = 'until [ -b /dev/vdb ]; do sleep 1; done; mkdir /extra; mount /dev/vdb /extra';
+    await shell.ask(`${mount} && echo late >/extra/text && umount /extra`);
+    await scene.ctl('snapshot create web');
+    const images = '/var/lib/microvms/.volumes/snapshots/*/*/volume.img';
+    t.equal(await scene.sh(`for image in ${images}; do debugfs -R 'cat text' $image; done`), 'late');
+    t.equal(await pidOfGuest(), pid);
+    await scene.ctl('vm stop web --force --wait');
+    await scene.ctl('vm delete web --yes --wait');
+  },
+
   async 'the guest takes input, and writes through a storage daemon'(t) {
     // The script that replaces Nix does not read the flake.
-    const flags = '--flake path:/srv#web --feature kvm --ready console:n3x-guest-ready --ready-timeout 10m';
-    await scene.ctl(`vm create web ${flags} --wait`);
+    await scene.ctl(`vm create web --flake path:/srv#web ${READY} --wait`);
     guest = new Writer(await scene.attach());
     await guest.shell.ask(`dd if=/dev/urandom of=/data/old bs=1M count=${OLD_MIB} conv=fsync`);
     oldSum = await guest.shell.ask('md5sum </data/old');
@@ -175,10 +191,27 @@ const STEPS: Readonly<Record<string, (t: Test) => Promise<void>>> = {
 
   async 'it comes back when its storage daemon is killed'(t) {
     await losesNothing(t, () => scene.sh(`kill -KILL ${DAEMON}`));
+    t.match(await scene.ctl('events --kind vm --name web'), /Crashed: .*storage daemon/);
   },
 
   async 'a power cut of its host loses no synced record'(t) {
     await losesNothing(t, () => scene.n1.crash().then(() => scene.n1.boot()));
+  },
+
+  async 'it fails over to its replica when its host is lost'(t) {
+    await scene.lab.host('n2').boot();
+    await scene.join('n2');
+    const first = await guest.advance();
+    await scene.ctl('vm update web --max-loss 1h');
+    await scene.ctl('volume set web/data replicate=30m');
+    await scene.waitFor('n2 has a replica', async () => {
+      return (await scene.peer.vm('web')).replicas?.newest?.hosts.includes('n2');
+    });
+    const last = guest.acknowledged;
+    const found = await nextBoot(t, () => scene.n1.crash());
+    t.equal((await scene.peer.vm('web')).hostName, 'n2');
+    isOneMoment(t, found, first, last);
+    t.match(await scene.sh(`ls -l /proc/${DAEMON}/fd`, 'n2'), /volume\.img/);
   },
 };
 

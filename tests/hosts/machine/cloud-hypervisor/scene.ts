@@ -1,6 +1,6 @@
 /**
- * Two hosts. `n1` is a machine with KVM, and runs `web` in the units of microvm.nix. `peer` is an n3xd on this computer:
- * it has the only vote, takes the replicas, and runs no guest.
+ * Three hosts. `n1` is a machine with KVM, and runs `web` in the units of microvm.nix. `n2` is like it, and is off until
+ * a failover needs it. `peer` is an n3xd on this computer: it has the only vote, takes replicas, and runs no guest.
  */
 import { randomUUID } from 'node:crypto';
 import { mkdtemp } from 'node:fs/promises';
@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Cluster, N3XCTL, type Host as Peer, until } from '../../../e2e/cluster.ts';
 import type { Host } from '../../host.ts';
+import type { Files } from '../../host-root.ts';
 import { LAB_ADDRESS, Lab } from '../../lab.ts';
 import { KVM_CPU } from '../kvm/nesting.ts';
 import { Shell, SLOW_MS } from '../kvm/shell.ts';
@@ -17,10 +18,9 @@ import type { Owner } from '../small-machine.ts';
 import { writeRunner } from './runner.ts';
 
 const SLOW_RAFT = '[raft]\ntick_ms = 500\nelection_ticks = 30\n';
-/** Where `n1` has its second disk, with the pool `second`. */
+/** Where a machine has its second disk, with the pool `second`. */
 export const SECOND = '/srv/second';
-const CONFIGURATION = `name = "n1"
-role = "agent"
+const CONFIGURATION = `role = "agent"
 ${SLOW_RAFT}
 [nix]
 binary = "${COMMON}/nix"
@@ -35,6 +35,10 @@ reserve = "16M"
 `;
 const SECOND_DISK = `/dev/vdb ${SECOND} ext4 x-systemd.makefs,x-systemd.before=n3xd.service,x-systemd.device-timeout=0\n`;
 
+function filesOf(name: string): Files {
+  return { 'etc/n3x/n3xd.toml': `name = "${name}"\n${CONFIGURATION}`, 'etc/fstab': SECOND_DISK };
+}
+
 export class Scene {
   readonly lab: Lab;
   readonly n1: Host;
@@ -47,12 +51,12 @@ export class Scene {
     this.peer = peer;
   }
 
-  /** Boots the machine, and forms the cluster. */
+  /** Forms the cluster of `peer` and `n1`. */
   static async start(t: Owner): Promise<Scene> {
     const directory = await mkdtemp(join(tmpdir(), 'n3x-hosts-'));
     await writeRunner(join(directory, 'common'), COMMON);
-    const files = { n1: { 'etc/n3x/n3xd.toml': CONFIGURATION, 'etc/fstab': SECOND_DISK } };
-    const lab = await Lab.start({ hosts: 1, kind: 'machine', kvm: [KVM_CPU], spareDisks: [512], directory, files });
+    const files = { n1: filesOf('n1'), n2: filesOf('n2') };
+    const lab = await Lab.start({ hosts: 2, kind: 'machine', kvm: [KVM_CPU], spareDisks: [512], directory, files });
     const outside = await Cluster.create(0);
     const peer = await outside.add('peer');
     const scene = new Scene(lab, peer);
@@ -61,6 +65,8 @@ export class Scene {
       await outside.destroy();
       await lab.destroy();
     });
+    await scene.sh('sync', 'n2');
+    await lab.host('n2').crash();
     peer.prefix = lab.enter();
     peer.listen = `addresses = ["/ip4/${LAB_ADDRESS}/tcp/${peer.port}"]`;
     peer.environment = { N3X_KVM: 'no' };
@@ -69,13 +75,18 @@ export class Scene {
     await peer.start();
     await scene.ctl('cluster init');
     await scene.ctl('cluster set lease-ttl=55s');
-    await scene.sh(`mkdir ${SECOND}/pool; sync`);
-    await scene.n1.answers();
-    const token = await peer.token();
-    // The first handshake of an emulated n3xd may take too long.
-    await until('n1 joins', SLOW_MS, () => scene.sh(`n3xctl cluster join ${token} --timeout 5m`));
-    await scene.shows('host show n1', /Features:[^\n]* kvm/);
+    await scene.join('n1');
     return scene;
+  }
+
+  /** Adds a machine that is on to the cluster. */
+  async join(name: string): Promise<void> {
+    await this.sh(`mkdir -p ${SECOND}/pool; sync`, name);
+    await this.lab.host(name).answers();
+    const token = await this.peer.token();
+    // The first handshake of an emulated n3xd may take too long.
+    await until(`${name} joins`, SLOW_MS, () => this.sh(`n3xctl cluster join ${token} --timeout 5m`, name));
+    await this.shows(`host show ${name}`, /Features:[^\n]* kvm/);
   }
 
   /** Runs n3xctl on `peer`. It must succeed. */
@@ -83,9 +94,9 @@ export class Scene {
     return this.peer.ok(['--timeout', `${SLOW_MS / 1_000}s`, ...line.split(' ')], { timeoutMs: SLOW_MS });
   }
 
-  /** Runs a script on `n1`. It must succeed. */
-  async sh(script: string): Promise<string> {
-    return (await this.n1.must(['sh', '-ec', script], { timeoutMs: SLOW_MS })).trim();
+  /** Runs a script on a machine. It must succeed. */
+  async sh(script: string, name = 'n1'): Promise<string> {
+    return (await this.lab.host(name).must(['sh', '-ec', script], { timeoutMs: SLOW_MS })).trim();
   }
 
   /** Each look takes the processor from the awaited work, so it looks rarely. */
