@@ -1,6 +1,7 @@
 /** A running guest of cloud-hypervisor gets a new volume, and its copies go on. The storage daemon is real. */
 import { chmod, readFile, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { exists } from '@n3x/agent/base/files';
 import { cloudDisks } from '@n3x/agent/drivers/guests/guest-disks';
 import { StalledGuests } from '@n3x/agent/drivers/vm/probes/stalled-guests';
 import { addCloudDisks } from '@n3x/agent/drivers/vm/start/late-disks';
@@ -34,7 +35,7 @@ async function started(t: Test, type: keyof typeof disks, count: number) {
 }
 
 await t.test('on ext4, its storage daemon serves the new disk', async (t) => {
-  const { hosts, guest, add, take } = await started(t, 'ext4', 1);
+  const { hosts, guest, directory, add, take } = await started(t, 'ext4', 1);
   await take('s1');
   await add();
   await add();
@@ -43,6 +44,8 @@ await t.test('on ext4, its storage daemon serves the new disk', async (t) => {
   await take('s2');
   await guest.write(1, 0, 4_096, 8);
   t.equal((await hosts.source.read('s2', 'v1-1'))[0], 7);
+  await hosts.stop();
+  t.ok(await exists(join(directory, 'n3x-served.lost')), 'its keeper says why it has ended the guest');
 });
 
 await t.test('without a daemon, the disk waits for the next start, and snapshots go on', async (t) => {

@@ -5,7 +5,7 @@
 import { crashIn } from '@n3x/core/model/vm/console-signs';
 import { DISKS_LOST } from '@n3x/core/model/vm/run-state';
 import { STORAGE_DAEMON } from '@n3x/core/runner/served-disks';
-import { isFull } from '../../../base/files.ts';
+import { exists, isFull } from '../../../base/files.ts';
 import { discard, unlessRefused } from '../../../base/guarded-files.ts';
 import { ticksMs } from '../../../base/process-identity.ts';
 import type { FenceDirectory } from '../../fence/fence-directory.ts';
@@ -62,7 +62,8 @@ export async function recordRunEnd(
 async function crashOf(layout: Layout, name: string, run: Run, { code }: Exit): Promise<string | undefined> {
   // In microvm.nix's runners, a panic resets the guest, and the hypervisor then exits as after a shutdown.
   if (code === 0) return crashIn(await consoleEnd(layout.directory(name), run.consoleOffset));
-  return (await layout.has(name, STORAGE_DAEMON.lost)) ? DISKS_LOST : undefined;
+  // The VMs' user makes this file.
+  return (await exists(layout.path(name, STORAGE_DAEMON.lost))) ? DISKS_LOST : undefined;
 }
 
 async function wasKilledByWatchdog(

@@ -1,4 +1,4 @@
-import { chmod, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
+import { chmod, chown, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t from 'tap';
@@ -272,6 +272,19 @@ t.test('a guest that misses the request of its unit is asked again', async (t) =
   const env = { ...process.env, MAINPID: String(await pid()) };
   t.has(await exec([...UNIT_STOP, program], { timeoutMs: 120_000, cwd: layout.directory('web'), env }), { code: 0 });
   t.notOk(await isAlive(await pid()));
+});
+
+t.test('a guest that its keeper has killed for the lack of its storage daemon has crashed', async (t) => {
+  const { supervisor, marker, runner, pid, layout } = await setUp(t);
+  await supervisor.start('web', runner, cause(0));
+  await writeFile(layout.path('web', 'n3x-served.lost'), '');
+  await chown(layout.path('web', 'n3x-served.lost'), 65_534, 65_534);
+  process.kill(await pid(), 'SIGKILL');
+  await eventually(async () => {
+    await supervisor.inspect('web', await marker());
+    return (await marker()).run === null;
+  });
+  t.has(await marker(), { lastExit: { signal: 'disks-lost', unhealthy: true } });
 });
 
 t.test('no restart policy counts an end during a shutdown of the host', async (t) => {
