@@ -67,26 +67,27 @@ export function originProblem(
 }
 
 /**
- * Finds a snapshot of the line that both hosts hold, so that only the difference needs sending. It picks the one
- * nearest to the Raft index `near`, other than the snapshot of that index itself. A view counts too, but comes last if
- * it is on the first host, the receiver, which would then have to compare its whole volume.
+ * Finds a snapshot of the line that the first host, the receiver, holds, so that only the difference needs sending. It picks
+ * the one nearest to the Raft index `near`, other than the snapshot of that index itself. One that the sender lacks comes
+ * later: its changes since then are known only if they have moved with the volume. A view counts too, but comes last if it
+ * is on the receiver, which may then have to compare its whole volume.
  */
 export function commonBase(
   state: ClusterState,
   line: string,
-  hostIds: readonly [number, number],
+  [receiver, sender]: readonly [number, number],
   near: number,
 ): { readonly snapshot: string; readonly uid: string } | undefined {
   const distance = ({ id }: Snapshot): number => Math.abs(snapshotIndex(id) - near);
+  const knows = (snapshot: Snapshot, hostId: number): boolean => holds(snapshot, hostId) || hasViewed(snapshot, hostId);
+  const rank = (snapshot: Snapshot): number =>
+    2 * Number(hasViewed(snapshot, receiver)) + Number(!knows(snapshot, sender));
   // A failover has split the line. The old volume still shares the snapshot at which that happened.
   const stored = state.table('volume').get(state.indexes.snapshots.volumeOfLine(line));
   const splitSnapshot = state.table('snapshot').get(stored?.replaced?.snapshot);
   const [base] = [...snapshotsOf(state, { uid: line }), ...(splitSnapshot === undefined ? [] : [splitSnapshot])]
-    .filter(
-      (snapshot) =>
-        distance(snapshot) > 0 && hostIds.every((hostId) => holds(snapshot, hostId) || hasViewed(snapshot, hostId)),
-    )
-    .sort((a, b) => Number(hasViewed(a, hostIds[0])) - Number(hasViewed(b, hostIds[0])) || distance(a) - distance(b));
+    .filter((snapshot) => distance(snapshot) > 0 && knows(snapshot, receiver))
+    .sort((a, b) => rank(a) - rank(b) || distance(a) - distance(b));
   const part = base?.parts.find((one) => one.line === line) ?? base?.parts.find(({ name }) => name === stored?.name);
   return base === undefined || part === undefined ? undefined : { snapshot: base.id, uid: part.uid };
 }

@@ -64,7 +64,9 @@ export async function surveyImage(
   const found = base && (await differenceTo(image, base, signal));
   const usable = found !== undefined && found.bytes <= bytes ? found : undefined;
   const changes = usable?.changes;
-  const skipsHoleSearch = readsOnlyChanges && usable?.isRecorded === true && bytesIn(changes ?? []) < FEW_CHANGES_BYTES;
+  // What an image has grown by is mostly a hole.
+  const isFew = usable?.isRecorded === true && usable.bytes === bytes && bytesIn(changes ?? []) < FEW_CHANGES_BYTES;
+  const skipsHoleSearch = readsOnlyChanges && isFew;
   // Ask for the data after the changes: ZFS then knows it without reading the image again.
   const data = skipsHoleSearch ? span(0, bytes) : await (view?.data() ?? driver.data(directory, signal));
   return { bytes, usedBytes, data, ...(usable && { base: { bytes: usable.bytes, changes } }) };
