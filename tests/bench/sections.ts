@@ -112,7 +112,7 @@ export const SECTIONS = {
   served: {
     title: 'Disks from a storage daemon',
     about:
-      "`qemu-img bench` of QEMU 11 stands in for the guest: once as a client of vhost-user-blk, and once on the file itself with io_uring, as cloud-hypervisor does. So neither side has a guest's own cost. Medians of seven interleaved rounds.",
+      "`qemu-img bench` of QEMU 11 stands in for the guest: once as a client of vhost-user-blk, and once on the file itself with io_uring, as cloud-hypervisor does. A real guest pays for one virtqueue on both sides, and here only the daemon's side does: a daemon that stores nothing shows that part. Medians of seven interleaved rounds.",
   },
   zfs: {
     title: 'Replicas on ZFS',

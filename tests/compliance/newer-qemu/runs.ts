@@ -33,6 +33,11 @@ export async function runWith(major: number, part: keyof typeof FILES): Promise<
   const PATH = `${directory}/bin:${process.env['PATH']}`;
   for (const [file, isLate] of FILES[part]) {
     const env = { ...process.env, PATH, ...(isLate && { N3X_LATE_IO: 'yes' }) };
-    await t.spawn(process.execPath, [join(ROOT, file)], { env, timeout: 30 * 60_000 }, file);
+    await t.spawn(
+      process.execPath,
+      ['--import', join(ROOT, 'scripts/reporting/seed.ts'), join(ROOT, file)],
+      { env, timeout: 30 * 60_000 },
+      file,
+    );
   }
 }

@@ -301,7 +301,7 @@ const ROUND = fc.record({
 });
 
 for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
-  // On ext4, the view of a stopped guest is its file, and so ends with the start.
+  // On ext4, the view of a stopped guest is its file, and so ends with the first write after the start.
   const ending = type === 'ext4' ? ['guest during', 'stopped'] : ['guest during'];
   await t.test(`${type}: each replica equals its source, whatever crashes`, async (t) => {
     const hosts = await aged(t, type);
@@ -324,6 +324,7 @@ for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
       await hosts.take(id);
       if (fault === 'guest during') await hosts.stop();
       if (hosts.guest === undefined) await hosts.start();
+      if (fault === 'stopped') await hosts.guest?.write(0, 0, 4_096, count);
       await change(during);
       if (fault === 'cut' || fault === 'n3xd') {
         hosts.target.cutAfter = 100_000;

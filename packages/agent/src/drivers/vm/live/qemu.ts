@@ -75,6 +75,8 @@ export async function pollMigration(
   for (;;) {
     const migration = await qemu.execute('query-migrate');
     if (await isDone(migration)) return migration;
+    // The commands of `isDone` skip events. A missed one would lengthen the guest's pause by a whole wait.
+    if ((await qemu.execute('query-migrate')).status !== migration.status) continue;
     // Errors can be ignored here, because a lasting one also fails the next query.
     await qemu.event(undefined, pauseMs).catch(() => undefined);
   }
