@@ -28,10 +28,13 @@ async function measure(sizeMib: number): Promise<Figure[]> {
     const sinceMs = Date.now();
     await scene.vmWhen('db', 'has a replica', ({ replicas }) => (replicas?.newest?.atMs ?? 0) > sinceMs);
   };
-  const readMib = async (): Promise<number> => {
-    const texts = await Promise.all([0, 1].map((at) => readFile(`/proc/${cluster.host(at).pid}/io`, 'utf8')));
-    return texts.reduce((sum, text) => sum + Number(/^rchar: (\d+)/m.exec(text)?.[1]), 0) / MIB;
-  };
+  const readMib = (): Promise<number[]> =>
+    Promise.all(
+      [0, 1].map(async (at) => {
+        const text = await readFile(`/proc/${cluster.host(at).pid}/io`, 'utf8');
+        return Number(/^rchar: (\d+)/m.exec(text)?.[1]) / MIB;
+      }),
+    );
   const replaced = async (end: (pid: number) => Promise<unknown>): Promise<void> => {
     const { pid = 0 } = (await cluster.host(2).vm('db')).status;
     await end(pid);
@@ -56,11 +59,12 @@ async function measure(sizeMib: number): Promise<Figure[]> {
     await write(32 + at, 4);
     await replicated();
     const name = `${sizeMib} MiB, after ${event}`;
-    figures.push({
-      name: `${name}: read by both daemons until the next replica`,
-      value: round((await readMib()) - before),
-      unit: 'MiB',
-    });
+    const [first = 0, second = 0] = (await readMib()).map((mib, host) => mib - (before[host] ?? 0));
+    const read = `${name}: read by both daemons until the next replica`;
+    figures.push(
+      { name: read, value: round(first + second), unit: 'MiB' },
+      { name: `${read}: by the first host`, value: round(first), unit: 'MiB' },
+    );
     const value = round((await backUp(scene)) / CHANGED_MIB);
     const aim = event !== 'a crash' && { aim: 'at most 1' };
     figures.push({ name: `${name}: read by the backup, relative to the changed chunks`, value, unit: '', ...aim });

@@ -294,6 +294,7 @@ const CHANGE = fc.record({
   sectors: fc.constantFrom(1, 8, 9, 300, 4096),
 });
 type Change = typeof CHANGE extends fc.Arbitrary<infer T> ? T : never;
+const WRITE: Change = { verb: 'write -q -P 5', drive: 0, sector: 0, sectors: 1 };
 const ROUND = fc.record({
   before: fc.array(CHANGE, { maxLength: 4 }),
   during: fc.array(CHANGE, { maxLength: 4 }),
@@ -324,8 +325,7 @@ for (const type of ['ext4', 'xfs', 'btrfs'] as const) {
       await hosts.take(id);
       if (fault === 'guest during') await hosts.stop();
       if (hosts.guest === undefined) await hosts.start();
-      if (fault === 'stopped') await hosts.guest?.write(0, 0, 4_096, count);
-      await change(during);
+      await change([WRITE, ...during]);
       if (fault === 'cut' || fault === 'n3xd') {
         hosts.target.cutAfter = 100_000;
         await hosts.target.act(hosts.fetchOf(id, base));
