@@ -42,7 +42,7 @@ export const SECTIONS = {
   live: {
     title: 'Live migration',
     about:
-      'An idle, emulated guest with 256 MiB of memory migrates between three daemons on loopback. The direct QEMUs do not encrypt. Medians of three.',
+      'An idle, emulated guest with 256 MiB of memory migrates between three daemons on loopback. The direct QEMUs do not encrypt. Medians of three. Without a limit, the two n3xd take half of the processor time to relay and encrypt, and here both hosts share two cores. The pause includes the hand-over through the log.',
   },
   snapshots: {
     title: 'Snapshots',
@@ -107,7 +107,7 @@ export const SECTIONS = {
   changes: {
     title: 'Changes after a reboot or a migration',
     about:
-      "Three daemons, with pools on ext4. The volume is full of data. One block changes before each event, and one after it. What the daemons read includes their sockets and, for the migration, the guest's 64 MiB of memory on both sides.",
+      "Three daemons, with pools on ext4. The volume is full of data. One block changes before each event, and one after it. What the daemons read includes their sockets and, for the migration, the guest's 64 MiB of memory on both sides. After that, each host has copied its own image once, because ext4 cannot clone it. Only the changes were sent.",
   },
   served: {
     title: 'Disks from a storage daemon',
@@ -122,7 +122,7 @@ export const SECTIONS = {
   mirrors: {
     title: 'Writes to a mirror on DRBD',
     about:
-      "One writer overwrites 128 MiB. Both ends are in one emulated machine with one processor, and each has its own virtual disk. So the figures compare the kernel's work, and hardly the disks. Medians of seven interleaved rounds.",
+      "One writer overwrites 128 MiB. Both ends are in one emulated machine with one processor, and each has its own virtual disk. So the figures compare the kernel's work, and hardly the disks. Medians of seven interleaved rounds. An image [syncs each write itself](../internals/decisions/mirror-images.md), which doubles the flushes.",
   },
   images: {
     title: 'Images',
@@ -132,7 +132,7 @@ export const SECTIONS = {
   backups: {
     title: 'Backups and restores, compared with plain restic',
     about:
-      "n3xd's code for backups runs in the benchmark's process, with a repository in a directory. Plain restic gets the same image as one file, and both restores end with a sync. The data is random, and `N3X_BACKUP_MIB` sets its size. Times are medians of three. The volume of 2 TiB is sparse, and has one block of data in each of its pieces.",
+      "n3xd's code for backups runs in the benchmark's process, with a repository in a directory. Plain restic gets the same image as one file, and both restores end with a sync. The data is random, and `N3X_BACKUP_MIB` sets its size. Times are medians of three. n3x runs restic several times, once for each step of a backup, and each run derives its key anew. It also passes all data through n3xd, which checks it. The volume of 2 TiB is sparse, and has one block of data in each of its pieces.",
   },
   large: {
     title: 'A large backup',
