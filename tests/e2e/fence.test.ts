@@ -136,8 +136,11 @@ await t.test('a single host freezes nothing, until a second one has joined', asy
 
   await small.addAgents(1);
   await until('its fencing watchdog has a deadline', LEASE_MS, async () => {
-    const [deadline = ''] = globSync(join(dirname(host.socket), 'fence-*[0-9a-f]', 'deadline'));
-    return Number(await readFile(deadline, 'utf8')) * 10 < NO_DEADLINE_MS;
+    // The file `deadline` changes earlier. Only a new watchdog takes an earlier deadline, as the argument after its directory.
+    const [directory = ''] = globSync(join(dirname(host.socket), 'fence-*[0-9a-f]'));
+    const pid = (await readFile(join(directory, 'watchdog'), 'utf8')).trim();
+    const words = (await readFile(`/proc/${pid}/cmdline`, 'utf8')).split('\0');
+    return Number(words[words.indexOf(directory) + 1]) * 10 < NO_DEADLINE_MS;
   });
   // What it does first when it wakes depends on where it was stopped.
   for (let stall = 0; stall < 2; stall++) {
