@@ -255,7 +255,7 @@ function hotplugNotes({ name: vm, spec, replication }: Vm, name: string): string
   const mount = `mkdir -p ${mountPoint} && mount /dev/disk/by-id/*[-_]${serial} ${mountPoint}`;
   const plugged =
     source.boot === undefined
-      ? [`the running guest gets the disk, and mounts it at its next start: ${restart}`]
+      ? [`the guest mounts the volume at its next start: ${restart}`]
       : [
           `the running guest gets the disk with the serial number ${serial}`,
           mountPoint && `cloud-init mounts it at the next start of the VM. To mount it now, run in the guest: ${mount}`,

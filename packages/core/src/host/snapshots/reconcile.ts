@@ -10,7 +10,7 @@
 import { activeJobs } from '../../machine/backup/queue.ts';
 import { inForce } from '../../machine/in-force.ts';
 import type { SnapshotCommand } from '../../machine/snapshot/commands.ts';
-import { commonBase, holdersOf, snapshotsOf, sourcesOf, volumesOf } from '../../machine/snapshot/find.ts';
+import { holdersOf, receiverBase, snapshotsOf, sourcesOf, volumesOf } from '../../machine/snapshot/find.ts';
 import { canBeTaken } from '../../machine/snapshot/keeping.ts';
 import { renewableRound } from '../../machine/snapshot/renewal.ts';
 import { replicaPlan } from '../../machine/snapshot/replicas.ts';
@@ -266,7 +266,7 @@ function fetchAction(input: SnapshotInput, snapshot: Snapshot): SnapshotAction |
   const sourceId = sources[(failed?.attempts ?? 0) % sources.length]?.id;
   if (sourceId === undefined || failed?.isDue === false) return undefined;
   const volumes = parts.map((part) => {
-    const base = commonBase(state, part.line, [hostId, sourceId], snapshotIndex(id));
+    const base = receiverBase(state, part.line, [hostId, sourceId], snapshotIndex(id));
     return {
       ...hostVolume(part),
       ...promisedMibField(input, snapshot, part.pool),

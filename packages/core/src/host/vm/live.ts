@@ -11,7 +11,7 @@ import { NONE } from '../../base/none.ts';
 import { isBusy } from '../../machine/activity/busy.ts';
 import type { MoveCommand } from '../../machine/move/commands.ts';
 import { isOlderBuild } from '../../machine/move/older-source.ts';
-import { commonBase } from '../../machine/snapshot/find.ts';
+import { receiverBase } from '../../machine/snapshot/find.ts';
 import { same } from '../../machine/state/difference.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { isArriving } from '../../model/move/live.ts';
@@ -170,7 +170,7 @@ function receiverStart(turn: Turn, vm: Vm, move: Move): LiveStep {
   const takesBase = !isOlderBuild(state.host(vm.assignment?.hostId));
   const copies = copied.map((volume) => {
     // `base` is a snapshot that this host already has, so that only the difference needs sending.
-    const base = takesBase ? commonBase(state, lineOf(volume), [hostId, hostId], state.index + 1) : undefined;
+    const base = takesBase ? receiverBase(state, lineOf(volume), [hostId, hostId], state.index + 1) : undefined;
     return [volume.uid, { base, usedBytes: volume.usedBytes ?? 0 }] as const;
   });
   const incoming = { sourceId: vm.assignment?.hostId ?? NONE, copies: Object.fromEntries(copies), ...bootedOf(vm) };

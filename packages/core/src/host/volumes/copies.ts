@@ -4,7 +4,7 @@
  * ones. Pure.
  */
 import type { Command } from '../../machine/command.ts';
-import { commonBase } from '../../machine/snapshot/find.ts';
+import { receiverBase } from '../../machine/snapshot/find.ts';
 import type { ClusterState } from '../../machine/state/state.ts';
 import { volumeOf } from '../../machine/volume/volume-of.ts';
 import { volumesToCopy } from '../../machine/volume/volumes.ts';
@@ -191,8 +191,7 @@ export function isCopyWanted(state: ClusterState, hostId: number, copy: Observed
 }
 
 function copyAction({ state, hostId }: CopyInput, volume: VmVolume, move: number, sourceId: number): VolumeAction {
-  // `base` is a snapshot that both hosts have, so that only the difference needs sending.
-  const base = commonBase(state, lineOf(volume), [hostId, sourceId], state.index + 1);
+  const base = receiverBase(state, lineOf(volume), [hostId, sourceId], state.index + 1);
   return { type: 'copy', volume: hostVolume(volume), move, sourceId, ...(base === undefined ? {} : { base }) };
 }
 

@@ -8,7 +8,7 @@ import { isMachineVolume } from '../../model/vm/boot-limits.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { isThinPool } from '../../model/volume/pool.ts';
 import { lineOf } from '../../model/volume/volume.ts';
-import { commonBase } from '../snapshot/find.ts';
+import { receiverBase } from '../snapshot/find.ts';
 import type { ClusterState } from '../state/state.ts';
 
 const SAFE_SINCE = 9;
@@ -26,7 +26,7 @@ export function olderSourceProblem(state: ClusterState, vm: Vm, target: Host): s
     if (volume.mirror !== undefined || isMachineVolume(volume)) return false;
     if (isThinPool(target, volume.pool)) return true;
     if (!isOlderBuild(target)) return false;
-    const base = commonBase(state, lineOf(volume), [target.id, target.id], state.index + 1);
+    const base = receiverBase(state, lineOf(volume), [target.id, target.id], state.index + 1);
     // A replica may arrive before the copy begins.
     return base !== undefined || vm.replication?.hostIds.includes(target.id) === true;
   });

@@ -72,7 +72,7 @@ export function originProblem(
  * later: its changes since then are known only if they have moved with the volume. A view counts too, but comes last if it
  * is on the receiver, which may then have to compare its whole volume.
  */
-export function commonBase(
+export function receiverBase(
   state: ClusterState,
   line: string,
   [receiver, sender]: readonly [number, number],
