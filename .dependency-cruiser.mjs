@@ -92,6 +92,11 @@ export default {
       'A forecast runs the controllers on a copy of the state.',
     ),
     layer(
+      'situation',
+      ['api', 'base', 'model', 'machine', 'scheduler', 'control', 'forecast'],
+      'A situation says what the rules will decide, and decides nothing.',
+    ),
+    layer(
       'gaps',
       ['api', 'base', 'model', 'machine', 'scheduler', 'forecast', 'guest', 'notes'],
       'Gaps explain what the rules decide, and decide nothing.',

@@ -1,13 +1,12 @@
 /** A real guest loses its host, and continues from its replica. The pools are on XFS in loop files, which needs root. */
-import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { signalProcess } from '@n3x/agent/base/exec';
 import type { VmView } from '@n3x/core/api/schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import t from 'tap';
 import { type LoopDisk, loopDisk } from '../compliance/pools/loop-disk.ts';
 import { Cluster, type Host, outputOf, until } from './cluster.ts';
-import { commandOf, processesIn } from './processes.ts';
+import { powerOff } from './power-off.ts';
 
 /** Time limit of each step on a busy machine that emulates the guest, in ms. */
 const PATIENCE_MS = 150_000;
@@ -58,16 +57,6 @@ async function note(line: string): Promise<string> {
   }
 }
 
-/** Kills n3xd, its guests and its fencing watchdog, as a power cut would. */
-async function powerOff(host: Host): Promise<void> {
-  const pids = processesIn(host.directory);
-  for (const pid of (await readdir('/proc')).map(Number).filter(Number.isInteger)) {
-    if ((await commandOf(pid)).includes(`${host.directory}/`)) pids.push(pid);
-  }
-  for (const pid of pids) signalProcess(pid, 'SIGKILL');
-  await host.exited(PATIENCE_MS);
-}
-
 async function sentMib(host: Host): Promise<number> {
   return Number(/^n3x_volume_copy_bytes_total\S* (\S+)/m.exec(await ctl('api GET /v1/metrics', host))?.[1]) / 2 ** 20;
 }
@@ -97,7 +86,10 @@ pools = [{ name = "default", path = "${disk.path}", reserve = "1M" }]`);
   const killedMs = Date.now();
   await powerOff(n1);
   await vmWhen('db waits for n1', ({ replicas }) => replicas?.wait !== undefined);
-  t.match(await ctl('vm show db'), /Countdown: +waits [12]:\d\d more for its host, .*: n3xctl vm failover db\n/);
+  t.match(
+    await ctl('vm show db'),
+    /Situation: +n1 is down\. db starts on n[23] in [12]:\d\d, from its copy of \d\d:\d\d\.\nFail over now: +n3xctl vm failover db\n/,
+  );
   await ctl('cluster set replica-wait=1s');
   await vmWhen('db has another host', ({ hostName }) => hostName !== null && hostName !== 'n1');
   const placedMs = Date.now();

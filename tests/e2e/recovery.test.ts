@@ -145,7 +145,7 @@ await t.test('an old majority comes back: refused, and told what to do', async (
   await until('together they are a quorum', 60_000, async () => (await status(n2)).leader !== null);
   await until('n2 knows', 60_000, async () => (await status(n2)).local.superseded === true);
   const said = await n2.ctl(['cluster', 'status', '--stale']);
-  t.match(said.stdout, /Next: +this cluster was recovered without this host: join it again/);
+  t.match(said.stdout, /Situation: +The cluster was recovered without n\d\.\nDetail: +Join it again/);
   t.match(await n2.log(), /"event":"cluster.superseded"/);
   t.match(await n1.hosts(), [
     { name: 'n1' },

@@ -25,6 +25,7 @@ import { RolloutChecker } from './checkers/rollouts.ts';
 import { SafetyCheckers } from './checkers/safety.ts';
 import { SetNameChecker } from './checkers/set-names.ts';
 import { hasSingleFaults, SingleFaultChecker } from './checkers/single-faults.ts';
+import { FreezeChecker, SituationChecker } from './checkers/situations.ts';
 import { StandstillChecker } from './checkers/standstills.ts';
 import { VmOnceChecker } from './checkers/vm-once.ts';
 import { VolumeDataChecker } from './checkers/volume-data.ts';
@@ -91,6 +92,8 @@ class Run {
   readonly #checkers = new SafetyCheckers(this.#stateCodec, (changes, proposal) => {
     this.#rollouts.applied(changes);
     this.#needlessEnds.applied(changes);
+    if (this.#state !== undefined) this.#situations.applied(changes, this.#state, proposal);
+    if (proposal !== undefined) this.#freezes.applied(changes, proposal);
     if (proposal !== undefined && changes.length > 0) this.#singleFaults?.applied(proposal.proposal);
     this.#volumeData.applied(changes);
     this.#data?.applied(changes, proposal);
@@ -102,6 +105,11 @@ class Run {
   readonly #restarts = new RestartChecker(() => this.#state);
   readonly #guestTime = new GuestTimeChecker((id) => this.#world.hostById(id));
   readonly #needlessEnds = new NeedlessEndChecker(() => this.#state);
+  readonly #situations = new SituationChecker(() => this.#world);
+  readonly #freezes = new FreezeChecker(
+    () => this.#world,
+    () => this.#state,
+  );
   readonly #singleFaults: SingleFaultChecker | undefined;
   readonly #fullDisks = new FullDiskChecker();
   readonly #vmOnce: VmOnceChecker;
@@ -200,6 +208,7 @@ class Run {
         this.#membershipChecker,
         this.#vmOnce,
         this.#needlessEnds,
+        this.#freezes,
         ...(this.#singleFaults === undefined ? [] : [this.#singleFaults]),
         this.#restarts,
         this.#guestTime,
@@ -237,6 +246,7 @@ class Run {
     const recordFault = (fault: Fault): void => {
       this.#faultCount++;
       this.#singleFaults?.fault(fault);
+      this.#situations.fault();
       const text = formatFault({ atMs: 0, fault }).slice('at 0s '.length);
       const leader = `leader (${this.#world.leader?.name ?? 'nobody'})`;
       this.#trace.record({ type: 'fault', text: text.replace(/\bleader\b/, leader) });
@@ -422,6 +432,7 @@ class Run {
   #runQuietSecond(): void {
     this.#advance(this.#world.timeline.nowMs + SECOND_MS);
     this.#checkers.reference?.recount();
+    this.#freezes.finish();
   }
 
   /** The cluster state according to the checkers' reference copy. */
@@ -465,6 +476,7 @@ class Run {
       checkQueues(this.#world, this.#checkers.views, this.#compaction.lagEntries);
       if (this.#state !== undefined) this.#fullDisks.check(this.#world, this.#state);
       this.#data?.failovers.check(this.#world.leader, this.#checkers.views);
+      this.#situations.check(this.#checkers.views);
       this.#singleFaults?.check();
       this.#linearizability.check();
       this.#world.discardGone((id) => this.#state?.host(id) !== undefined);
@@ -509,6 +521,8 @@ class Run {
         ...this.#restarts.counts,
         vmsFenced: hosts.reduce((sum, host) => sum + host.driver.fencedEnds, 0),
         vmsThawed: this.#needlessEnds.thaws,
+        freezesTold: this.#freezes.toldCount,
+        promisesKept: this.#situations.keptCount,
         ...(this.#singleFaults === undefined ? {} : { singleFaults: this.#singleFaults.checkedFaults }),
         illRestarts: this.#guestTime.restarts,
         goneFromFullDisks: this.#fullDisks.gone,

@@ -152,6 +152,7 @@ export class DaemonBackend implements ApiBackend {
     if (member === null || member.shell.status.leaderId !== 0) return null;
     return {
       hostId: member.membership.hostId,
+      withoutQuorumMs: Math.min(member.shell.withoutQuorumMs, process.uptime() * 1000),
       contact: (id) => member.contacts.to(id),
       endedSinceMs: (vm) => member.processes.endedSinceMs(vm),
       frozenSinceMs: (vm) => member.processes.frozenSinceMs(vm),

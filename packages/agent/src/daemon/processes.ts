@@ -1,12 +1,12 @@
 /** Tracks which VMs of this host have a process, and since when the others have had none. */
 import type { ObservedVm } from '@n3x/core/ports/driver';
+import { bootMs } from '../base/boot-clock.ts';
 
 /** The state of the VMs' processes, as observed since n3xd started. */
 export class Processes {
   /** Times of the first check that found no process, by VM. Null until the first check. */
   #endedAtMs: ReadonlyMap<string, number> | null = null;
   #running: ReadonlySet<string> = new Set();
-  /** Times of the first check that found the process frozen, by VM. */
   #frozenAtMs: ReadonlyMap<string, number> = new Map();
 
   /** Records the VMs that the driver has found on this host. */
@@ -15,8 +15,12 @@ export class Processes {
     const ended = vms.filter((vm) => vm.process === undefined);
     this.#endedAtMs = new Map(ended.map(({ name }) => [name, this.#endedAtMs?.get(name) ?? nowMs]));
     this.#running = new Set(vms.flatMap(({ name, process }) => (process === undefined ? [] : [name])));
-    const frozen = vms.filter((vm) => vm.frozen === true);
-    this.#frozenAtMs = new Map(frozen.map(({ name }) => [name, this.#frozenAtMs.get(name) ?? nowMs]));
+    const bootedAtMs = nowMs - bootMs();
+    this.#frozenAtMs = new Map(
+      vms.flatMap(({ name, frozenAtMs }) =>
+        frozenAtMs === undefined ? [] : [[name, Math.round(bootedAtMs + frozenAtMs)]],
+      ),
+    );
   }
 
   /** Since when the process of a VM has been frozen, by the wall clock. Null unless it is. */

@@ -244,7 +244,7 @@ export function clusterStatus(
   cluster: Cluster,
   local: LocalStatus,
   stale: boolean,
-): Omit<ClusterStatus, 'warnings'> {
+): Omit<ClusterStatus, 'warnings' | 'situations'> {
   const hosts = [...state.hosts()];
   // A host that is `leaving` still has its vote.
   const voters = hosts.filter((host) => host.membership === 'voter' || host.membership === 'leaving');

@@ -9,11 +9,11 @@ import { leaseTimingOf } from '@n3x/core/model/host/lease-timing';
 import { restartLeaseSeconds } from '@n3x/core/model/host/restart-lease';
 import type { SourceRole } from '@n3x/core/model/vm/built';
 import { formatAge, formatSpan } from '../sdk/texts/age.ts';
-import { absenceText } from '../sdk/texts/host-absence.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { followSummary } from './follow-brief.ts';
 import { hostTable } from './host-text.ts';
+import { situationFields } from './situation-text.ts';
 import { renderFields } from './table.ts';
 import { warningText } from './warning-text.ts';
 
@@ -29,38 +29,6 @@ export function quorumText(quorum: ClusterStatus['quorum'], hasLeader: boolean, 
     return `${paint(voters === 1 ? 'good' : 'busy', 'held')}: ${count}, ${word}`;
   }
   return `${paint('good', 'held')}: ${count}, tolerates ${spare} more failure${spare === 1 ? '' : 's'}`;
-}
-
-/**
- * Returns advice for a host that was removed, left out of a recovery or is overloaded, or for a cluster without a
- * leader. Undefined if all is well.
- */
-function adviceText({ local, leader }: ClusterStatus): string | undefined {
-  if (local.superseded === true) {
-    return 'this cluster was recovered without this host: join it again with "n3xctl cluster join TOKEN"';
-  }
-  if (local.takenOut === true) {
-    return 'this host was removed from the cluster: run "n3xctl cluster leave" on it, then it can join again';
-  }
-  if (local.overloaded === true) return 'this host is overloaded: look for busy programs and for swapping on it';
-  if (leader !== null) return undefined;
-  return 'bring the missing voters back; if they are lost forever: "n3xd recover --help"';
-}
-
-/**
- * Says what happens to the VMs of the answering host while it has no quorum. Undefined if the host is no longer a
- * member.
- */
-export function withoutQuorumText({
-  name,
-  runsAlone,
-  takenOut,
-  superseded,
-}: ClusterStatus['local']): string | undefined {
-  if (takenOut === true || superseded === true) return undefined;
-  return runsAlone === true
-    ? `${name} runs alone: its VMs run without a quorum, until it has one again or n3xd restarts`
-    : `fenced VMs on ${name} are frozen when its lease ends; if all other hosts are off, "n3xctl host run-alone" lets them run`;
 }
 
 function leasesText(settings: ClusterStatus['cluster']['settings']): string {
@@ -123,18 +91,15 @@ export function clusterText(
   const detail = phases.map(([phase, count]) => `${count} ${phase}`).join(', ');
   const { cluster, local, warnings } = status;
   const { vcpuOvercommit } = cluster.settings;
-  // Hosts whose state already has a warning need no line of their own.
-  const hostsWithoutWarning = status.hosts.filter(
-    ({ name }) => !warnings.some(({ key }) => key === `host/${name}/state`),
-  );
+  const { situations = [] } = status;
+  const untold = warnings.filter(({ key }) => !situations.some(({ kind, name }) => key === `${kind}/${name}/state`));
   const fields = renderFields([
+    ...situationFields(situations, paint, nowMs),
     ['Cluster', `${cluster.name} (${cluster.id}), ${formatAge(cluster.createdAtMs, nowMs)} old`],
     ['Leader', status.leader === null ? paint('bad', 'none') : status.leader.name],
     ['Relay', local.relay && `${local.name} follows ${local.relay}`],
     ['Quorum', quorumText(status.quorum, status.leader !== null, paint)],
-    ['Meanwhile', status.leader === null ? withoutQuorumText(local) : undefined],
-    ...hostsWithoutWarning.map((host) => ['Host', absenceText(host)] as const),
-    ...warnings.map((one) => ['Warning', paint(one.severity === 'error' ? 'bad' : 'busy', warningText(one))] as const),
+    ...untold.map((one) => ['Warning', paint(one.severity === 'error' ? 'bad' : 'busy', warningText(one))] as const),
     ...(status.follows ?? []).map((one) => ['Follow', followSummary(one, paint)] as const),
     ['Failover', printable(status.coverage ?? '')],
     [
@@ -154,7 +119,6 @@ export function clusterText(
     ['Reads', readsText(local)],
     ['Note', status.leader === null ? undefined : (status.quorum.note ?? undefined)],
     ['VMs', total === 0 ? 'none' : `${total}: ${detail}`],
-    ['Next', adviceText(status)],
     ['Index', String(status.index)],
     ['Answered by', `${local.name} (${local.role}, term ${local.term}, n3xd ${printable(local.version)})`],
   ]);

@@ -9,7 +9,7 @@ import { processorFields } from '@n3x/core/model/placement/cpu-text';
 import { vcpuFactor } from '@n3x/core/model/placement/vcpu-factor';
 import { formatAge, formatTime } from '../sdk/texts/age.ts';
 import type { Followed } from '../sdk/texts/follow-changes.ts';
-import { absenceText, absenceWord } from '../sdk/texts/host-absence.ts';
+import { absenceWord } from '../sdk/texts/host-absence.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import { hostWork } from '../sdk/texts/work.ts';
@@ -20,6 +20,7 @@ import { followedText } from './follow-brief.ts';
 import { abilitiesText } from './pool-text.ts';
 import { powerMethodText } from './power-text.ts';
 import { hostDataFields } from './replica-text.ts';
+import { situationFields } from './situation-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
 /**
@@ -163,7 +164,7 @@ export function hostDetails(host: HostView & { readonly follow?: Followed }, pai
     ['Name', host.name],
     ['Id', String(host.id)],
     ['State', sinceText(host, paint, nowMs)],
-    ['Cause', absenceText(host)],
+    ...situationFields(host.situations, paint, nowMs),
     [host.restarting?.cause === undefined ? 'Restart' : 'Longer lease', restartText(host, nowMs)],
     ['Role', settings.role],
     ['Raft', raftText(host)],

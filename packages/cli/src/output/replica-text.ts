@@ -5,7 +5,6 @@ import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { shellWord } from '@n3x/core/base/shell-word';
 import { roughDuration } from '@n3x/core/model/duration';
 import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
-import { countdownText } from '../sdk/texts/failover-text.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint } from '../terminal/terminal.ts';
 
@@ -184,11 +183,7 @@ export function dataFields(
   nowMs: number,
   wide: boolean,
 ): Field[] {
-  return [
-    ['Countdown', countdownText(vm)],
-    ...replicaFields(vm.replicas, paint, nowMs),
-    ...replacedFields(vm.replaced, vm.name, nowMs, wide),
-  ];
+  return [...replicaFields(vm.replicas, paint, nowMs), ...replacedFields(vm.replaced, vm.name, nowMs, wide)];
 }
 
 /** The replicas and the replaced volumes that a host holds. */

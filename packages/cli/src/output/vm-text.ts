@@ -34,6 +34,7 @@ import { followedText } from './follow-brief.ts';
 import { lifecycleFields } from './health-text.ts';
 import { dataFields, exactSpan } from './replica-text.ts';
 import { shapeText } from './shape-text.ts';
+import { situationFields } from './situation-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 import { copyCell, copyFields, copyProblems } from './warning-text.ts';
 
@@ -338,7 +339,10 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolea
       ['Name', vm.name],
       ['Project', vm.project === DEFAULT_PROJECT ? undefined : vm.project],
       ['Phase', `${paint(PHASE_TONES[vm.phase], vm.phase)} for ${formatAge(status.sinceMs, nowMs)}`],
-      ['Reason', reasonText(status)],
+      // Outside of an outage, the situation only repeats the reason.
+      ...(vm.situation?.next
+        ? situationFields([vm.situation], paint, nowMs)
+        : [['Reason', reasonText(status)] as const]),
       ['Failed units', failedUnitsNow(status).join(', ') || undefined],
       ['Power', ifWide(vm.power, vm.power !== vm.phase)],
       ...(vm.activities ?? []).map(({ message, wayOut }) => ['Busy', printable(`it ${message}: ${wayOut}`)] as const),

@@ -6,6 +6,7 @@ import { warningSchema } from '../model/warning/warning.ts';
 import { routeTable } from './route.ts';
 import { CHANGE, READ } from './route-errors.ts';
 import { changeResponseSchema, listSchema, readQuerySchema } from './schemas.ts';
+import { situationSchema } from './situation-schemas.ts';
 
 /**
  * A channel as clients see it. Its notices (queued messages about a warning's beginning or end, or a test) may name any
@@ -36,6 +37,16 @@ export const NOTIFY_ROUTES = routeTable('notifications', {
     access: { action: 'read', resource: 'vm', verb: 'list', anywhere: true },
     query: readQuerySchema,
     answer: { type: 'json', schema: listSchema(warningSchema) },
+    errors: READ,
+  },
+  listSituations: {
+    method: 'GET',
+    path: '/v1/situations',
+    summary: 'Say what an outage means for the cluster, its hosts and their VMs, and what comes next',
+    description: 'It is empty without an outage, and names at most 20 hosts and 100 VMs. A stale read needs no quorum.',
+    access: { action: 'read', resource: 'vm', verb: 'list', anywhere: true },
+    query: readQuerySchema,
+    answer: { type: 'json', schema: listSchema(situationSchema) },
     errors: READ,
   },
   listChannels: {

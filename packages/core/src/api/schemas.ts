@@ -16,6 +16,7 @@ import { poolAbilitiesSchema, poolFailureSchema, poolHealthSchema } from '../mod
 import { warningSchema } from '../model/warning/warning.ts';
 import { noteShape } from './note-schemas.ts';
 import { hostDataFields, vmDataFields } from './replica-schemas.ts';
+import { situationSchema } from './situation-schemas.ts';
 import { standbyViewSchema } from './standby-view.ts';
 
 /** Header with the client's id of a request that changes something. Retries carry the same id and take effect once. */
@@ -147,6 +148,8 @@ export const vmViewSchema = vmSchema
      * single VM.
      */
     notLiveTo: z.string().optional(),
+    /** Absent while all is well. Only in the answer for a single VM. */
+    situation: situationSchema.optional(),
     /** What happens to it when its host is lost, with the default filled in. */
     failover: failoverSchema,
     /** The hosts that hold its runner. Absent unless it should run, has a host, and may fail over to another. */
@@ -206,6 +209,8 @@ export const hostViewSchema = hostSchema.extend({
   pools: z.array(poolViewSchema),
   /** Number of VMs assigned to it. */
   vms: z.int(),
+  /** Its own situation, and those of the VMs that depend on it. Only in the answer for a single host. */
+  situations: z.array(situationSchema).optional(),
   ...hostDataFields,
 });
 /** A host as clients see it. */
@@ -312,6 +317,8 @@ export const clusterStatusSchema = z.object({
   vmsByPhase: z.partialRecord(vmPhaseSchema, z.int()),
   /** As in `GET /v1/warnings`. */
   warnings: z.array(warningSchema),
+  /** As in `GET /v1/situations`. */
+  situations: z.array(situationSchema).optional(),
   index: z.int(),
   stale: z.boolean(),
 });

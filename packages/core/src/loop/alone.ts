@@ -35,6 +35,7 @@ const HARMLESS_COMMANDS: ReadonlySet<Command['type']> = new Set([
     'snapshotFetched',
     'snapshotSeen',
     'lockRenew',
+    'hostWitnessed',
     'vmAddressesSeen',
   ] as const),
 ]);

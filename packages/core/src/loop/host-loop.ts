@@ -48,6 +48,7 @@ import { type ResyncParts, ResyncSource, ResyncTarget } from './resync.ts';
 import { type Arrived, Screening } from './screening.ts';
 import type { LoopStatus } from './status.ts';
 import { Succession } from './succession.ts';
+import { Witness } from './witness.ts';
 import { Workers } from './workers.ts';
 
 /** Time in ms to wait for proof that this host is leader. After that, the hosts that need it ask again. */
@@ -88,6 +89,7 @@ export class HostLoop {
   /** Decides whether this host may act without a quorum. */
   readonly #alone: Alone;
   readonly #relays: Relays;
+  readonly #witness: Witness;
   /** Checks that all hosts have the same state. */
   readonly #comparisons: Comparisons;
   /**
@@ -117,6 +119,7 @@ export class HostLoop {
       stored.records,
     );
     this.#quorum = new QuorumView(options, this.#lastHeard);
+    this.#witness = new Witness(options);
     this.#overload = new Overload(options.tickMs, journal);
     this.#commands = new PendingCommands(ports.client, options.maxPendingRequests);
     this.#reads = new PendingReads(options.maxPendingRequests);
@@ -227,6 +230,11 @@ export class HostLoop {
     return this.#workers.areIdle;
   }
 
+  /** Whether the log still lacks an outage or a freeze that is over. */
+  get hasUnreported(): boolean {
+    return this.#witness.hasUnreported;
+  }
+
   get status(): LoopStatus {
     const { node, applied } = this.#consensus;
     return {
@@ -307,6 +315,7 @@ export class HostLoop {
       case 'peer':
         this.#control.stream(input.id, input.connected);
         this.#relays.stream(input.id, input.connected);
+        this.#witness.stream(input.id, input.connected);
         this.#alone.exclusion.connected(input.id, input.connected);
         if (input.connected) {
           this.#introductions.greet(this.state, input.id);
@@ -349,6 +358,7 @@ export class HostLoop {
         this.#alone.handle(input, this.#nowMs);
         return;
       default:
+        if (input.type === 'observed') this.#witness.observed(input.vms);
         this.#workers.handle(input, this.#nowMs);
     }
   }
@@ -398,6 +408,7 @@ export class HostLoop {
     this.#ownProposals.expire((this.#relays.client?.caughtUpMs ?? nowMs) - 2 * proposalRetryMs);
     const refusal = this.#ownProposals.refusals.review(this.state, this.#options.hostId, nowMs);
     if (refusal !== undefined && this.#current === 'yes') this.#ownProposals.offer(refusal.type, refusal, nowMs);
+    this.#tickWitness();
     this.#introductions.tick(this.state, nowMs);
     const view: ExpiryView = { nowMs, wallMs, noQuorumSinceMs: this.#quorum.missingSinceMs, noQuorumGraceMs };
     this.#commands.expire(view);
@@ -408,6 +419,19 @@ export class HostLoop {
     this.#comparisons.tick(this.#consensus, nowMs);
     this.#resyncSource.tick(nowMs);
     this.#resyncTarget.tick(nowMs);
+  }
+
+  #tickWitness(): void {
+    const report = this.#witness.tick({
+      state: this.state,
+      bootMs: this.#leases.nowMs,
+      wallMs: this.#wallMs,
+      term: this.#consensus.node.term,
+      // The servers tell of an outage. Behind a relay, there are too many agents for that.
+      hasQuorum: this.#quorum.hasQuorum || this.#relays.client !== undefined,
+      isCurrent: this.#current === 'yes',
+    });
+    if (report !== undefined) this.#ownProposals.offer(report.type, report, this.#nowMs);
   }
 
   #clientCommand(input: Extract<LoopInput, { type: 'command' }>): void {

@@ -13,6 +13,8 @@ export const eventSchema = z.strictObject({
   index: z.int(),
   ordinal: z.int(),
   atMs: z.number(),
+  /** Set if a host reported it afterwards, as it does for the time without a quorum: when the log learned of it. */
+  recordedAtMs: z.number().optional(),
   about: z.strictObject({ kind: eventKindSchema, name: z.string() }),
   severity: z.enum(['info', 'warning', 'error']),
   /** A short stable word for programs, like `Assigned`. */
@@ -23,3 +25,13 @@ export const eventSchema = z.strictObject({
 });
 /** One event in the history. */
 export type ClusterEvent = z.infer<typeof eventSchema>;
+
+/** Keeps the order of the log, because clocks may differ, but moves the events that were reported afterwards to their times. */
+export function inOrderOfTime(events: Iterable<ClusterEvent>): ClusterEvent[] {
+  const ordered: ClusterEvent[] = [];
+  for (const event of events) {
+    if (event.recordedAtMs === undefined) ordered.push(event);
+    else ordered.splice(ordered.findLastIndex(({ atMs }) => atMs <= event.atMs) + 1, 0, event);
+  }
+  return ordered;
+}

@@ -306,6 +306,8 @@ export interface ObservedVm {
   readonly killed?: Killed;
   /** The fencing watchdog has frozen the VM's process. Only {@link DriverPort.thaw} resumes it. */
   readonly frozen?: true;
+  /** When that happened, on the boot clock. It may be before this daemon's start. */
+  readonly frozenAtMs?: number;
   /**
    * Repeats {@link DriverVm.fenceIndex}, once the watchdog treats the process as `fenced` says. A frozen process stays
    * fenced.

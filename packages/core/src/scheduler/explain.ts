@@ -7,6 +7,8 @@ import { loadsWithout } from '../machine/move/moving.ts';
 import { misfits } from '../machine/placement/fit.ts';
 import { explainMisfit, remedy } from '../machine/placement/fit-text.ts';
 import { findProject } from '../machine/project/find.ts';
+import { chooseFailover, onReplica } from '../machine/snapshot/failover.ts';
+import { dataHostId } from '../machine/snapshot/replicas.ts';
 import type { Loads } from '../machine/state/occupancy.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { strategyOf } from '../model/cluster/cluster.ts';
@@ -56,7 +58,12 @@ function shownPart({ part, points }: ScorePart): ScorePart {
 }
 
 /** Returns the rules that exclude one host for the VM, or the host's score if the VM fits. */
-function opinion(vm: Vm, host: Host, strategy: Strategy, loads: Loads, withKvm: boolean): HostOpinion {
+function opinion(
+  state: ClusterState,
+  vm: Vm,
+  host: Host,
+  { strategy, loads, withKvm }: { strategy: Strategy; loads: Loads; withKvm: boolean },
+): HostOpinion {
   const against = misfits(vm, host, loads);
   const parts = against.length > 0 ? [] : scoreParts(strategy, vm, host, loads, withKvm);
   const points = parts.reduce((sum, part) => sum + part.points, 0);
@@ -67,7 +74,11 @@ function opinion(vm: Vm, host: Host, strategy: Strategy, loads: Loads, withKvm: 
     rules: against.map((misfit) => ({
       rule: misfit.rule,
       text: explainMisfit(misfit),
-      remedy: remedy(misfit, host.name),
+      // Nothing can be moved off a host that is away.
+      remedy:
+        misfit.rule === 'data' && state.hostByName(misfit.on)?.reachable === false
+          ? remedy({ rule: 'unreachable' }, misfit.on)
+          : remedy(misfit, host.name),
     })),
     score: against.length === 0 ? shownPoints(points) : null,
     parts: parts.map(shownPart),
@@ -82,7 +93,16 @@ export function explainPlacement(state: ClusterState, storedVm: Vm): PlacementEx
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), vm.spec.placement);
   const hosts = [...state.hosts()];
   const withKvm = differInKvm(vm, hosts);
-  const opinions = hosts.map((host) => opinion(vm, host, strategy, loads, withKvm));
+  // While the host of its data is away, it can only continue from its replica.
+  const isCutOff = vm.assignment === null && state.host(dataHostId(vm))?.reachable === false;
+  const failover = isCutOff ? chooseFailover(state, vm, 0, { acceptLoss: true }) : undefined;
+  const judged = (host: Host): Vm => (failover?.ok ? onReplica(state, vm, failover.replica.snapshot, host) : vm);
+  const opinions = hosts.map((host) => opinion(state, judged(host), host, { strategy, loads, withKvm }));
+  if (failover?.ok) {
+    const choice = failover.host.name;
+    const about = { name: vm.name, strategy, priority: vmPriority(vm), host: null, choice, displaces: [] };
+    return { ...about, summary: `can continue on ${choice} from its replica`, hosts: opinions };
+  }
   const isManual = strategy === 'manual' && vm.spec.placement.host === undefined;
   const fitting = hosts.filter((_, at) => opinions[at]?.fits);
   const best = isManual ? undefined : bestOf(vm, strategy, fitting, loads, state.cluster?.lastTurnHostId ?? NONE);

@@ -61,6 +61,8 @@ export function whyNotConverged(world: World, state: ClusterState, restarts: Res
   for (const { id, name } of living) {
     const status = world.hostById(id)?.loop?.status;
     if (status === undefined) return `the daemon of ${name} is not running`;
+    if (world.hostById(id)?.loop?.hasUnreported === true && status.hasQuorum)
+      return `${name} has not told of an outage`;
     statuses.push({ name, status });
   }
   const leader = statuses.find(({ status }) => status.role === 'leader');

@@ -11,6 +11,16 @@ const GRACE = { ...AWAY, workload: 'grace', hosts: 5, budget: 120 } as const;
 
 /** The planted bugs of rule L2. */
 export const OUTAGE_MUTATIONS: readonly Mutation[] = [
+  bug('freeze-since-noticed', 'a freeze counts from when its daemon has seen it', AWAY, {
+    find: '{ uid: managed.uid, fromMs: frozenAtMs }',
+    replace: '{ uid: managed.uid, fromMs: this.#nowMs }',
+  }),
+  bug(
+    'outlook-without-grace',
+    'a situation promises a start before the grace period is over',
+    { ...SINGLE, workload: 'grace' },
+    { find: 'resetWaitMs(settings, host) + graceSecondsOf(vm, host) * 1000)', replace: 'resetWaitMs(settings, host))' },
+  ),
   bug('watchdog-kills', 'the fencing watchdog kills VMs that it could freeze', AWAY, {
     find: 'isWatched(vm) ? graceMsOnHost',
     replace: 'false ? graceMsOnHost',

@@ -154,6 +154,8 @@ export interface Workload {
    * replica. Without it, failovers lose writes at once, as in an upgraded cluster.
    */
   readonly replicaWaitSeconds?: number;
+  /** With replicas: the users only create their VMs, which are so large that not all fit after the loss of a host. */
+  readonly isLeftAlone?: true;
   /** With `data`: adds backup targets that fail, users of backups, and wall clocks that jump by years. */
   readonly backups?: true;
   /** With `data`: adds an admin who keeps the quotas of disk and snapshots tight. */

@@ -295,7 +295,7 @@ export function snapshotUsers(
   world: World,
   random: Random,
   trace: Trace,
-  { data: about = 'snapshots', quotas, stops }: Workload,
+  { data: about = 'snapshots', quotas, stops, isLeftAlone }: Workload,
 ): SimulatedUsers<Command> {
   const hasQuotas = quotas === true;
   let vmsCreated = 0;
@@ -317,8 +317,12 @@ export function snapshotUsers(
     choose: (state, _through, pick) => {
       if (about !== 'replicas') return nextRequests(state, pick);
       if (vmsCreated === 0)
-        return FAILOVERS[about].map((spec, at) => create(`db-${at}`, `d${++vmsCreated}`, spec, random));
+        return FAILOVERS[about].map((spec, at) => {
+          const size = isLeftAlone && { memoryMib: 1024 * (6 + random.below(5)) };
+          return create(`db-${at}`, `d${++vmsCreated}`, { ...spec, ...size }, random);
+        });
       const vms = [...state.vms()];
+      if (isLeftAlone) return requestReplicas(vms, random);
       const attended = vms.filter(({ name }) => !UNATTENDED.includes(name));
       return [...requestReplicas(vms, random), ...nextRequests(state, pick), ...failovers.next(state, attended, pick)];
     },

@@ -60,6 +60,8 @@ export interface MicroVm {
   /** Time in ms for which the VM keeps running after the watchdog has fired. */
   graceMs: number;
   frozen: boolean;
+  /** When that last began, on the host's clock. */
+  frozenAtMs?: number;
   /** When that process was last thawed, on the host's clock. */
   thawedAtMs: number | undefined;
   lastExit: LastExit | undefined;
@@ -176,7 +178,7 @@ export function toObservedVm(vm: MicroVm): ObservedVm {
     ...(vm.unhealthy ? { unhealthy: true, said: 'the simulated probe fails' } : {}),
     ...(lastExit === undefined ? {} : { lastExit }),
     ...(currentStandstill && { runState: currentStandstill.runState }),
-    ...(vm.frozen ? { frozen: true } : {}),
+    ...(vm.frozen ? { frozen: true, frozenAtMs: vm.frozenAtMs ?? 0 } : {}),
     ...(vm.fenceIndex !== undefined && process && { fenceIndex: vm.fenceIndex }),
     ...(vm.thawedAtMs === undefined ? {} : { thawedAtMs: vm.thawedAtMs }),
     ...(vm.leaseLost && process === undefined ? { leaseLost: true } : {}),

@@ -228,7 +228,7 @@ export class SimulatedDriver {
 
   #freeze(vm: MicroVm, isFrozen: boolean): void {
     vm.frozen = isFrozen;
-    if (!isFrozen) vm.thawedAtMs = this.#hostNowMs();
+    vm[isFrozen ? 'frozenAtMs' : 'thawedAtMs'] = this.#hostNowMs();
     if (!vm.paused) this.#machine.onFrozen(vm.uid, isFrozen);
   }
 

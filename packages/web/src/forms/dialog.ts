@@ -9,8 +9,7 @@ import { problemOf } from '../api/request.ts';
 import { go } from '../live/address.ts';
 import { command } from '../parts/command.ts';
 import { announce, closeDialog, openDialog } from '../parts/dialog.ts';
-import { badge, box, button, notice, type Tone, type View } from '../parts/elements.ts';
-import { prose } from '../parts/page.ts';
+import { badge, box, button, notice, prose, type Tone, type View } from '../parts/elements.ts';
 import { type Field, type Form, pause, type RunContext, type Step, type Values } from './form.ts';
 import { inputs, valuesOf } from './inputs.ts';
 

@@ -1,15 +1,16 @@
 /** The layout around every page. It chooses the page for the current URL. */
 import { h } from 'preact';
-import { useErrorBoundary, useLayoutEffect, useRef } from 'preact/hooks';
+import { useErrorBoundary, useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { address } from '../live/address.ts';
 import { useCell } from '../live/cell.ts';
+import { situations } from '../live/cluster.ts';
 import { outage } from '../live/connection.ts';
-import { useRead } from '../live/reading.ts';
 import { command, ctl } from '../parts/command.ts';
 import { ConsentDialog } from '../parts/consent.ts';
 import { closeDialog, Overlays } from '../parts/dialog.ts';
 import { box, notice, type View } from '../parts/elements.ts';
 import { empty, failure, page } from '../parts/page.ts';
+import { Situations } from '../parts/situations.ts';
 import { Menu } from './menu.ts';
 import { mayOpen, SECTIONS, type Section } from './sections.ts';
 import { StatusBar } from './strip.ts';
@@ -17,15 +18,22 @@ import { StatusBar } from './strip.ts';
 /** Shows a banner when the page may be out of date: no cluster, no session, no connection or no quorum. */
 function StatusBanner(): View {
   const problem = useCell(outage);
-  const { data } = useRead('getHealth', {}, ['clock']);
+  const { data, problem: unread } = useCell(situations);
+  const items = useMemo(() => data?.items.filter(({ kind }) => kind === 'cluster') ?? [], [data]);
   if (problem?.code === 'N3X_NOT_INITIALISED')
     return notice('warn', 'Create a cluster, or join one', command(ctl('cluster init')));
   if (problem?.code === 'N3X_UNAUTHENTICATED') return notice('bad', 'Your session has ended', problem.message);
+  // Without a quorum, a host soon stops trusting logins, because it would not learn of a revocation.
+  if (problem?.code === 'N3X_NO_QUORUM' || unread?.code === 'N3X_NO_QUORUM')
+    return [
+      items.length > 0
+        ? h(Situations, { items: items.map((one) => ({ ...one, actions: [] })) })
+        : notice('bad', 'No quorum'),
+      box('remark', 'Until the quorum is back, this host accepts no logins, and the page shows the last known state.'),
+    ];
   if (problem !== undefined)
     return notice('bad', 'Offline: the web UI shows the last known state, and tries to connect again', problem.message);
-  const advice =
-    'This host knows no leader. Nothing can change, VMs that may fail over are frozen, and the page may be out of date. Bring the missing voters back.';
-  return data?.status === 'noLeader' && notice('bad', 'No quorum', advice);
+  return items.length > 0 && h(Situations, { items });
 }
 
 /** Renders the page of a section or of its object `name`, or else an error page. */

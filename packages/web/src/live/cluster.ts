@@ -2,6 +2,7 @@
 import type { FollowView } from '@n3x/core/api/follow-routes';
 import type { RolloutView } from '@n3x/core/api/rollout-routes';
 import type { ClusterStatus } from '@n3x/core/api/schemas';
+import type { Situation } from '@n3x/core/api/situation-schemas';
 import { call, LOCAL } from '../api/client.ts';
 import { seesCluster } from './caller.ts';
 import { Cell } from './cell.ts';
@@ -14,8 +15,16 @@ export const rollouts = new Cell<Reading<{ readonly items: readonly RolloutView[
 /** The follows. Their messages may be out of date, because those also depend on other objects. */
 export const follows = new Cell<Reading<{ readonly items: readonly FollowView[] }>>({});
 
-/** Keeps all three current. Call it once. */
+/** What an outage means, as far as the user may see it. */
+export const situations = new Cell<Reading<{ readonly items: readonly Situation[] }>>({});
+
+/** Keeps all these current. Call it once. */
 export function watchCluster(): void {
+  watch(
+    (signal) => call('listSituations', { query: LOCAL }, signal),
+    ['host', 'vm', 'clock'],
+    (reading) => situations.set(reading),
+  );
   if (!seesCluster()) return;
   // The loss of the quorum changes no object, so the clock is a trigger too.
   watch(

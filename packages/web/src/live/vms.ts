@@ -7,6 +7,7 @@ import type { HostView } from '@n3x/core/api/schemas';
 import { LOCAL, send } from '../api/client.ts';
 import { seesCluster } from './caller.ts';
 import { Cell } from './cell.ts';
+import { situations } from './cluster.ts';
 import { changes } from './connection.ts';
 import { type Reading, watch } from './reading.ts';
 import type { Change } from './shared-watch.ts';
@@ -64,6 +65,13 @@ export function watchVms(): void {
   const { refresh } = watch(list, [seesCluster() ? 'policy' : 'clock'], ({ data, problem }) =>
     vms.set({ data: data ? [...known.values()] : undefined, problem }),
   );
+  // Without a quorum the watch is silent, although VMs freeze and hosts go.
+  let hadQuorum = true;
+  situations.listen(({ data }) => {
+    const hasQuorum = !data?.items.some(({ kind }) => kind === 'cluster');
+    if (!hasQuorum || !hadQuorum) refresh();
+    hadQuorum = hasQuorum;
+  });
   changes.listen((batch) => {
     changesDuringList?.push(batch);
     if (apply(batch)) vms.set({ data: [...known.values()] });

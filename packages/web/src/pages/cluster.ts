@@ -2,22 +2,25 @@
 import type { VmBrief } from '@n3x/core/api/brief';
 import type { Coverage } from '@n3x/core/api/forecast-routes';
 import type { ClusterStatus, HostView } from '@n3x/core/api/schemas';
+import type { Situation } from '@n3x/core/api/situation-schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import type { Warning } from '@n3x/core/model/warning/warning';
 import { h } from 'preact';
+import { useMemo } from 'preact/hooks';
 import { LOCAL } from '../api/client.ts';
 import { seesCluster } from '../live/caller.ts';
 import { useCell } from '../live/cell.ts';
-import { cluster } from '../live/cluster.ts';
+import { cluster, situations } from '../live/cluster.ts';
 import { outage } from '../live/connection.ts';
 import { useRead } from '../live/reading.ts';
 import { vms } from '../live/vms.ts';
 import { ctl } from '../parts/command.ts';
-import { age, badge, box, card, dim, link, notice, type View } from '../parts/elements.ts';
+import { age, badge, box, card, dim, link, notice, prose, type View } from '../parts/elements.ts';
 import { hostState, objectLink } from '../parts/objects.ts';
-import { loaded, page, prose } from '../parts/page.ts';
+import { loaded, page } from '../parts/page.ts';
+import { Situations } from '../parts/situations.ts';
 import { table } from '../parts/table.ts';
-import { count, formatNumber, sentence, some } from '../parts/words.ts';
+import { count, formatNumber, sentence } from '../parts/words.ts';
 import { backupSummary, Storage } from './data-summary.ts';
 import { LastEvents } from './events/table.ts';
 import { hostMemoryTable } from './host/rooms.ts';
@@ -39,23 +42,24 @@ function objectCell(warning: Warning): View {
   return code.startsWith('Vm') ? link(`/vms?state=${stateOf(warning)}`, `All ${stateOf(warning)} VMs`) : dim('others');
 }
 
-function warningsTable({ items }: { readonly items: readonly Warning[] }): View {
+/** `told` are the situations above the table, which it does not repeat. */
+function warningsTable(all: readonly Warning[], told: readonly Situation[]): View {
   return table({
     label: 'Needs attention',
-    rows: items,
+    rows: all.filter(({ key }) => !told.some(({ kind, name }) => key === `${kind}/${name}/state`)),
     id: ({ key }) => key,
-    empty: h('p', null, dim('Nothing needs your attention.')),
+    empty: h('p', null, dim(`Nothing${told.length > 0 ? ' else' : ''} needs your attention.`)),
     columns: [
       { head: 'Object', cell: objectCell },
       { head: 'State', cell: (one) => badge(one.severity === 'error' ? 'bad' : 'warn', stateOf(one)) },
-      { head: 'Why', classes: 'prose', cell: ({ message }) => box('reason', message) },
+      { head: 'Why', classes: 'prose', cell: ({ message }) => box('reason', prose(message)) },
       { head: 'For', cell: ({ sinceMs }) => sinceMs !== undefined && age(sinceMs) },
     ],
   });
 }
 
 /**
- * Renders the notice that sums up the quorum, the hosts that are down, and `coverage`: the forecast of whether the
+ * Renders the notice that sums up the quorum and `coverage`: the forecast of whether the
  * cluster and its VMs would survive the death of each host.
  */
 function healthNotice(
@@ -69,12 +73,14 @@ function healthNotice(
     voters === 1
       ? `The cluster works, but only as long as ${hosts.find(({ leader }) => leader)?.name ?? 'its leader'} does`
       : `The cluster has a quorum with ${reachable} of ${voters} voters, ${tolerates}`;
-  const down = hosts.filter((host) => hostState(host)[0] === 'bad').map(({ name }) => name);
-  const isHealthy = down.length === 0 && (spareVoters > 0 || voters === 1) && !coverage?.uncovered.length;
+  const isHealthy =
+    hosts.every((host) => hostState(host)[0] !== 'bad') &&
+    (spareVoters > 0 || voters === 1) &&
+    !coverage?.uncovered.length;
   return notice(
     isHealthy ? (voters === 1 ? 'quiet' : 'good') : 'warn',
-    down.length === 0 ? title : `${some(down, 3)} ${down.length === 1 ? 'is' : 'are'} down. ${title}`,
-    note && prose(sentence(note)),
+    title,
+    note && sentence(note),
     coverage && box('actions', `${sentence(coverage.summary)}.`, link('/whatif', 'See the forecast')),
   );
 }
@@ -84,12 +90,14 @@ function totalsTiles(all: readonly VmBrief[], hosts: readonly HostView[] | undef
   const tile = (title: string, value: string, total?: string) =>
     box('card', dim(title), box('', h('b', null, value), total && dim(` of ${total}`)));
   const reachableHosts = hosts?.filter((host) => host.reachable);
-  // A user who does not see hosts gets the sum over the placed VMs, without a capacity.
+  // A user who does not see hosts gets the sum over the VMs that run, without a capacity.
   const resourceTile = (title: string, key: 'vcpu' | 'memoryMib', format: (amount: number) => string) => {
     const sum = (amounts: readonly HostView['used'][]) => format(amounts.reduce((total, one) => total + one[key], 0));
     return tile(
       title,
-      sum(reachableHosts?.map(({ used }) => used) ?? all.filter((vm) => vm.hostName !== null)),
+      sum(
+        reachableHosts?.map(({ used }) => used) ?? all.filter((vm) => vm.hostName !== null && vm.phase !== 'stopped'),
+      ),
       reachableHosts && sum(reachableHosts.map(({ capacity }) => capacity)),
     );
   };
@@ -117,7 +125,11 @@ export function ClusterPage(): View {
   ]);
   const isConnected = useCell(outage) === undefined;
   const coverage = useRead('getCoverage', seesCluster() ? { query: LOCAL } : null, ['host', 'clock']);
+  const told = useCell(situations).data?.items;
+  // The frame around all pages has that of the cluster.
+  const items = useMemo(() => told?.filter(({ kind }) => kind !== 'cluster') ?? [], [told]);
   const content = (all: readonly VmBrief[], status?: ClusterStatus) => [
+    h(Situations, { items, hasLinks: true }),
     // Show the health only with a connection and a quorum. The frame around all pages reports the loss of either.
     isConnected &&
       status?.leader &&
@@ -125,7 +137,11 @@ export function ClusterPage(): View {
       healthNotice(status, coverage.data),
     totalsTiles(all, status?.hosts),
     all.length === 0 && box('card', noVms()),
-    card('Needs attention', null, loaded(warnings, warningsTable)),
+    card(
+      'Needs attention',
+      null,
+      loaded(warnings, ({ items }) => warningsTable(items, told ?? [])),
+    ),
     status &&
       card(
         'Hosts',

@@ -23,6 +23,8 @@ export interface Action {
   readonly label: string;
   /** The text of the button, if it is not the label. */
   readonly caption?: string;
+  /** The title of its dialog and of its outcome, if that is not the label and the name. */
+  readonly title?: string;
   /** Names the object for screen readers, because many rows have a button with the same caption. */
   readonly about?: string;
   /** The permission, such as `vm.stop`. */
@@ -52,8 +54,8 @@ export interface Action {
   readonly done?: () => void;
 }
 
-function titleOf({ label, names, noun = 'object' }: Action): string {
-  return `${label} ${names.length === 1 ? names[0] : count(names.length, noun)}`;
+function titleOf({ title, label, names, noun = 'object' }: Action): string {
+  return title ?? `${label} ${names.length === 1 ? names[0] : count(names.length, noun)}`;
 }
 
 /**

@@ -3,6 +3,7 @@ import { formatAge, formatTime } from '@n3x/cli/sdk/texts/age';
 import { type ComponentChild, h } from 'preact';
 import { useCell } from '../live/cell.ts';
 import { clock } from '../live/connection.ts';
+import { flagLabel } from './flag-labels.ts';
 
 /** Anything that can be drawn. */
 export type View = ComponentChild;
@@ -27,9 +28,29 @@ export function card(title: string, aside: View, ...children: View[]): View {
   return h('section', { class: 'card' }, h('header', null, h('h2', null, title), aside), ...children);
 }
 
+/** A command in backticks, one without them up to the end of its clause, or a flag with the word of a switch. */
+const TERMINAL_WORDS =
+  /(`[^`]+`|\bn3xctl [a-z].*?(?=[.,;:]\s|[.,;]?$| or | and | with )|(?<![\w-])--failover (?:restart|off)|(?<![\w-])--[a-z][a-z-]+)/;
+
+/** Renders the strings in a view as messages of n3xd: commands as code, and flags by the labels of their fields. */
+export function prose(view: View): View {
+  if (Array.isArray(view)) return view.map(prose);
+  if (typeof view !== 'string') return view;
+  return view.split(TERMINAL_WORDS).map((part, at) => {
+    if (at % 2 === 0) return part;
+    const text = part.replaceAll('`', '');
+    const label = text.startsWith('--') ? flagLabel(text) : undefined;
+    return label === undefined ? code(text) : `“${label}”`;
+  });
+}
+
 /** A message that stands out. */
 export function notice(tone: Tone, title: View, ...children: View[]): View {
-  return box(`notice ${tone}`, h('strong', null, title), ...children.map((child) => child && box('', child)));
+  return box(
+    `notice ${tone}`,
+    h('strong', null, prose(title)),
+    ...children.map((child) => child && box('', prose(child))),
+  );
 }
 
 /** A list of labelled values. Entries without a value are left out. */

@@ -4,7 +4,7 @@ import { h } from 'preact';
 import { useEffect } from 'preact/hooks';
 import type { Reading } from '../live/reading.ts';
 import { command } from './command.ts';
-import { box, dim, link, type View } from './elements.ts';
+import { box, dim, link, prose, type View } from './elements.ts';
 
 interface Head {
   readonly title: string;
@@ -32,7 +32,7 @@ export const page = (head: Head, ...children: View[]): View => box('page', h(Pag
 
 /** A placeholder for missing content. `text` and the command `line` say how to create some. */
 export function empty(title: string, text?: View, line?: string): View {
-  return box('empty', h('strong', null, title), text && h('p', null, text), line && command(line));
+  return box('empty', h('strong', null, title), text && h('p', null, prose(text)), line && command(line));
 }
 
 const ERROR_TITLES: Partial<Record<ErrorBody['code'], string>> = {
@@ -46,18 +46,14 @@ const ERROR_TITLES: Partial<Record<ErrorBody['code'], string>> = {
   N3X_COMPACTED: 'The history does not reach back this far',
 };
 
-/** Renders a message, with the parts in backticks as code. */
-export const prose = (message: string): View =>
-  message.split(/`([^`]+)`/).map((part, at) => (at % 2 === 0 ? part : h('code', null, part)));
-
 /** Explains why there is nothing to show. */
-export const failure = ({ code, message }: ErrorBody): View =>
-  empty(ERROR_TITLES[code] ?? 'Not available', prose(message));
+export const failure = ({ code, message }: ErrorBody): View => empty(ERROR_TITLES[code] ?? 'Not available', message);
 
 /**
  * Draws the data of a read, or its loading or failure state. After a failure, earlier data stays visible with a remark.
  */
 export function loaded<T>({ data, problem }: Reading<T>, draw: (data: T) => View): View {
-  if (data !== undefined) return [draw(data), problem && box('remark', `This may be out of date: ${problem.message}`)];
+  if (data !== undefined)
+    return [draw(data), problem && box('remark', prose(`This may be out of date: ${problem.message}`))];
   return problem === undefined ? h('div', { class: 'empty loading', 'aria-busy': true }, 'Loading…') : failure(problem);
 }

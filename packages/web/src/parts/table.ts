@@ -2,7 +2,7 @@
 import { h } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { byName } from '../live/vms.ts';
-import { box, button, dim, type View } from './elements.ts';
+import { box, button, dim, prose, type View } from './elements.ts';
 
 /** Height of a row of a long table in pixels, as in `styles/tables.css`. */
 const ROW_PX = 36;
@@ -96,10 +96,11 @@ function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHO
   const cellsOf = (row: Row) =>
     columns.map(({ head, cell, classes = '' }) => {
       const value = cell(row);
+      const shown = /prose|below/.test(classes) ? prose(value) : value;
       // An empty cell shows a dash, except in a `prose` column.
       if (!value && value !== 0) return h('td', { class: `${classes} blank` }, classes.includes('prose') || dim('–'));
       const title = long && typeof value === 'string' ? value : undefined;
-      const content = long && /below|lines/.test(classes) ? box('', value) : value;
+      const content = long && /below|lines/.test(classes) ? box('', shown) : shown;
       return h('td', { class: classes, title, 'data-head': typeof head === 'string' ? head : undefined }, content);
     });
   const drawn = sortedRows

@@ -5,12 +5,16 @@
  */
 import { SEEN_FROZEN } from '@n3x/core/host/vm/lease-lost';
 import { ClusterState } from '@n3x/core/machine/state/state';
+import { graceMsOnHost } from '@n3x/core/machine/vm/grace';
 import type { Host } from '@n3x/core/model/host/host';
-import type { Vm } from '@n3x/core/model/vm/vm';
+import { leaderLimitMs, leaseTimingOf } from '@n3x/core/model/host/lease-timing';
+import { isFenced, type Vm } from '@n3x/core/model/vm/vm';
 
 /** The view of the answering host. */
 export interface Sight {
   readonly hostId: number;
+  /** For how many ms it has had no quorum. */
+  readonly withoutQuorumMs?: number;
   /** The answering host's connection to another member. */
   contact(hostId: number): { readonly connected: boolean; readonly sinceMs: number };
   /**
@@ -27,7 +31,7 @@ export function stateAsSeen(state: ClusterState, sight: Sight): ClusterState {
   const seen = new ClusterState(state.limits);
   for (const object of state.objects()) {
     if (object.kind === 'host') seen.put(seenHost(object, sight));
-    else if (object.kind === 'vm') seen.put(seenVm(object, sight));
+    else if (object.kind === 'vm') seen.put(seenVm(state, object, sight));
     else seen.put(object);
   }
   seen.advance(state.index);
@@ -49,16 +53,26 @@ function seenHost({ trouble: _, ...host }: Host, sight: Sight): Host {
   return back;
 }
 
+function withoutLease(state: ClusterState, vm: Vm, { withoutQuorumMs = 0 }: Sight): Vm {
+  const host = state.host(vm.assignment?.hostId);
+  const leaseMs = Math.max(leaderLimitMs(leaseTimingOf(state.cluster?.settings)), host?.restarting?.waitMs ?? 0);
+  const frozenMs = withoutQuorumMs - leaseMs - graceMsOnHost(state, vm);
+  if (!isFenced(vm.spec) || frozenMs < 0) return vm;
+  const message = 'its host gets no lease without a quorum, so it must have frozen the VM';
+  return { ...vm, status: { ...vm.status, ...SEEN_FROZEN, message, sinceMs: Math.round(Date.now() - frozenMs) } };
+}
+
 /**
- * Returns a VM of the answering host with a corrected status, if its process is frozen or has ended. Other VMs stay
- * unchanged.
+ * Returns a VM of the answering host with a corrected status, if its process is frozen or has ended. A VM of another
+ * host counts as frozen once its lease must have ended.
  */
-function seenVm(vm: Vm, sight: Sight): Vm {
+function seenVm(state: ClusterState, vm: Vm, sight: Sight): Vm {
   const frozenMs = vm.assignment?.hostId === sight.hostId ? sight.frozenSinceMs(vm.name) : null;
   if (frozenMs !== null) return { ...vm, status: { ...vm.status, ...SEEN_FROZEN, sinceMs: frozenMs } };
   const hasProcess = vm.status.phase === 'running' || vm.status.phase === 'unhealthy';
   const sinceMs = vm.assignment?.hostId === sight.hostId && hasProcess ? sight.endedSinceMs(vm.name) : null;
-  if (sinceMs === null) return vm;
+  if (sinceMs === null)
+    return hasProcess && vm.assignment?.hostId !== sight.hostId ? withoutLease(state, vm, sight) : vm;
   const message = 'its process has ended; this host has no leader that could renew its lease';
   return { ...vm, status: { ...vm.status, phase: 'stopped', reason: 'NoQuorum', message, sinceMs } };
 }

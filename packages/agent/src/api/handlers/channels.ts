@@ -1,13 +1,22 @@
-/** Handlers for warnings, and for the channels that send them. */
+/** Handlers for situations and warnings, and for the channels that send them. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
+import { situationsOf } from '@n3x/core/situation/situations';
 import { whyCannotSend } from '../../drivers/notify/readiness.ts';
 import { channelView, warningViews } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
+import { standpointOf } from '../calls/standpoint.ts';
 
 /** `GET /v1/warnings` */
 function listWarnings(call: Call<'listWarnings'>): Promise<RouteResult<'listWarnings'>> {
   return call.list(call.query, (state) => warningViews(state, ({ kind, name }) => call.caller.sees(kind, name)));
+}
+
+/** `GET /v1/situations` */
+function listSituations(call: Call<'listSituations'>): Promise<RouteResult<'listSituations'>> {
+  return call.list(call.query, (state) =>
+    situationsOf(state, standpointOf(call), (kind, name) => call.caller.sees(kind, name)),
+  );
 }
 
 /** `GET /v1/channels` */
@@ -37,4 +46,11 @@ function testChannel(call: Call<'testChannel'>): Promise<RouteResult<'testChanne
 }
 
 /** Handlers for warnings and channels, by operation id. */
-export const CHANNEL_HANDLERS = { listWarnings, listChannels, createChannel, deleteChannel, testChannel };
+export const CHANNEL_HANDLERS = {
+  listWarnings,
+  listSituations,
+  listChannels,
+  createChannel,
+  deleteChannel,
+  testChannel,
+};

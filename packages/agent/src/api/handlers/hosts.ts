@@ -4,15 +4,17 @@ import { projectOfObject } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { findProject } from '@n3x/core/machine/project/find';
-import type { ClusterEvent } from '@n3x/core/model/event';
+import { type ClusterEvent, inOrderOfTime } from '@n3x/core/model/event';
 import { noteFields } from '@n3x/core/model/note';
 import { departureNotes } from '@n3x/core/notes/host';
+import { situationsOfHost } from '@n3x/core/situation/situations';
 import { exposedSecretsField } from '../../views/secret-view.ts';
 import { hostData } from '../../views/snapshot-view.ts';
 import { hostView } from '../../views/views.ts';
 import type { Call } from '../calls/call.ts';
 import { isPast } from '../calls/past-state.ts';
 import { ProjectBirths } from '../calls/project-births.ts';
+import { standpointOf } from '../calls/standpoint.ts';
 import { knownHost, unknownObject } from '../calls/unknown-object.ts';
 
 /** `GET /v1/hosts` */
@@ -29,7 +31,12 @@ async function getHost(call: Call<'getHost'>): Promise<RouteResult<'getHost'>> {
   const state = await call.stateFor(call.query.consistency);
   const host = knownHost(state, call.params.name);
   const data = hostData(state, host, (vm) => call.caller.sees('vm', vm));
-  return { ...hostView(state, host, call.backend.local().leaderId), ...data };
+  const situations = situationsOfHost(state, host, standpointOf(call), (kind, name) => call.caller.sees(kind, name));
+  return {
+    ...hostView(state, host, call.backend.local().leaderId),
+    ...data,
+    ...(situations.length > 0 && { situations }),
+  };
 }
 
 /** `POST /v1/hosts/:name/settings` */
@@ -132,7 +139,7 @@ async function listEvents(call: Call<'listEvents'>): Promise<RouteResult<'listEv
   // A deleted project may still have events.
   if (project !== undefined && items.length === 0 && findProject(state, project) === undefined)
     throw unknownObject(state, 'project', project);
-  return { items: items.slice(-limit), index: state.index, stale: consistency === 'stale' };
+  return { items: inOrderOfTime(items).slice(-limit), index: state.index, stale: consistency === 'stale' };
 }
 
 /** Handlers for hosts and events, by operation id. */

@@ -1,9 +1,11 @@
 /** Handlers that describe the answering host (version, health, status) and the cluster as a whole. */
 import type { RouteResult } from '@n3x/core/api/routes';
 import { COMMAND_FORMATS } from '@n3x/core/machine/command';
+import { situationsOf } from '@n3x/core/situation/situations';
 import { clusterStatus } from '../../views/views.ts';
 import { warningViews } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
+import { standpointOf } from '../calls/standpoint.ts';
 
 /** `GET /v1/version` */
 function getVersion(call: Call<'getVersion'>): RouteResult<'getVersion'> {
@@ -31,7 +33,12 @@ async function getCluster(call: Call<'getCluster'>): Promise<RouteResult<'getClu
   const { consistency } = call.query;
   const state = await call.stateFor(consistency);
   const warnings = warningViews(state, ({ kind, name }) => call.caller.sees(kind, name));
-  return { ...clusterStatus(state, state.cluster, call.backend.local(), consistency === 'stale'), warnings };
+  const situations = situationsOf(state, standpointOf(call), (kind, name) => call.caller.sees(kind, name));
+  return {
+    ...clusterStatus(state, state.cluster, call.backend.local(), consistency === 'stale'),
+    warnings,
+    situations,
+  };
 }
 
 /** `GET /v1/history`: the oldest and the newest moment for which this host can show the state. */

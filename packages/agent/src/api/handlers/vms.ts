@@ -15,6 +15,7 @@ import { notesToRepeat } from '@n3x/core/notes/once';
 import { pendingNotes } from '@n3x/core/notes/pending';
 import { specNotes } from '@n3x/core/notes/spec';
 import { deletionNotes } from '@n3x/core/notes/successors';
+import { situationOfVm } from '@n3x/core/situation/situations';
 import { liveTargets } from '../../views/live-targets.ts';
 import { vmDataSafety } from '../../views/snapshot-view.ts';
 import { vmBrief, vmView } from '../../views/views.ts';
@@ -22,6 +23,7 @@ import { copiesFields } from '../../views/warning-view.ts';
 import type { Call } from '../calls/call.ts';
 import { changedVm, condition } from '../calls/change.ts';
 import { isPast } from '../calls/past-state.ts';
+import { standpointOf } from '../calls/standpoint.ts';
 import { knownVm, unknownObject } from '../calls/unknown-object.ts';
 import { checkVmRequest } from './vm-request.ts';
 
@@ -47,7 +49,13 @@ function listVms(call: Call<'listVms'>): Promise<RouteResult<'listVms'> | BriefR
 async function getVm(call: Call<'getVm'>): Promise<RouteResult<'getVm'>> {
   const state = await call.stateFor(call.query.consistency);
   const vm = knownVm(state, call.params.name);
-  return { ...vmView(state, vm), ...vmDataSafety(state, vm), ...liveTargets(state, vm) };
+  const situation = situationOfVm(state, vm, standpointOf(call));
+  return {
+    ...vmView(state, vm),
+    ...vmDataSafety(state, vm),
+    ...liveTargets(state, vm),
+    ...(situation && { situation }),
+  };
 }
 
 /** `POST /v1/vms` */

@@ -19,6 +19,7 @@ import { bootId, bootMs } from '../../base/boot-clock.ts';
 import {
   appendFile,
   chmod,
+  lstat,
   mkdir,
   readdir,
   readFile,
@@ -427,12 +428,19 @@ export class FenceDirectory {
     return hasFrozen || ((await unlessMissing(readdir(join(this.path, FROZEN)))) ?? []).length > 0;
   }
 
-  /** Whether it was the watchdog that stopped this process of a VM, and not a user. */
-  async hasFrozen(name: string, pid: number): Promise<boolean> {
-    if ((await this.read(join(FROZEN, name))) === String(pid)) return true;
-    return (
-      (await unlessMissing(readlink(join(this.#otherDirectories.state, name, FROZEN_LINK)), 'EINVAL')) === String(pid)
-    );
+  /**
+   * When the watchdog stopped this process of a VM, on the boot clock. Undefined if it has not, and a user has. It writes
+   * its note again at each look, and the link only once.
+   */
+  async frozenAtMs(name: string, pid: number): Promise<number | undefined> {
+    const link = join(this.#otherDirectories.state, name, FROZEN_LINK);
+    const notes = [
+      ...((await this.read(join(FROZEN, name))) === String(pid) ? [join(this.path, FROZEN, name)] : []),
+      ...((await unlessMissing(readlink(link), 'EINVAL')) === String(pid) ? [link] : []),
+    ];
+    const times = await Promise.all(notes.map(async (path) => (await unlessMissing(lstat(path)))?.mtimeMs ?? []));
+    if (times.flat().length === 0) return undefined;
+    return Math.max(0, bootMs() - Math.max(0, Date.now() - Math.min(...times.flat())));
   }
 
   /**

@@ -8,14 +8,14 @@ import type { Run } from '../microvm/marker.ts';
 /** Maximum number of concurrent thaws. Each must end within a lease, so they must not slow each other down. */
 const THAWS_MAX = 4;
 
-type Fence = Pick<FenceDirectory, 'hasFrozen' | 'thaw'>;
+type Fence = Pick<FenceDirectory, 'frozenAtMs' | 'thaw'>;
 /** Reads the current run of a VM, which is its process. Null without one. */
 type ReadRun = () => Promise<Pick<Run, 'id' | 'pid'> | null>;
 
 /** The freezes of one process. Times are in ms on the boot clock, which counts from the host's boot. */
 interface Freezes {
   readonly pid: number;
-  /** When the current freeze was noticed; undefined while the process runs. */
+  /** When the current freeze began; undefined while the process runs. */
   sinceMs: number | undefined;
   thawedAtMs: number | undefined;
   /** Total length of the earlier freezes. */
@@ -46,10 +46,11 @@ export class FrozenVms {
   async poll(name: string, pid: number | undefined): Promise<boolean> {
     if (this.#freezes.get(name)?.pid !== pid) this.#freezes.delete(name);
     if (pid === undefined) return false;
-    const isFrozen = (await readProcess(pid))?.state === 'T' && (await this.#fence().hasFrozen(name, pid));
+    const sinceMs = (await readProcess(pid))?.state === 'T' ? await this.#fence().frozenAtMs(name, pid) : undefined;
+    const isFrozen = sinceMs !== undefined;
     const freezes = this.#freezes.get(name) ?? { pid, sinceMs: undefined, thawedAtMs: undefined, pastMs: 0 };
     if (isFrozen) {
-      freezes.sinceMs ??= bootMs();
+      freezes.sinceMs ??= Math.max(sinceMs, freezes.thawedAtMs ?? 0);
       this.#freezes.set(name, freezes);
     } else if (freezes.sinceMs !== undefined) {
       freezes.thawedAtMs = bootMs();
@@ -62,6 +63,11 @@ export class FrozenVms {
   /** Whether the VM was frozen at the last poll. */
   has(name: string): boolean {
     return this.#freezes.get(name)?.sinceMs !== undefined;
+  }
+
+  /** When its present freeze began. */
+  frozenAtMs(name: string): number | undefined {
+    return this.#freezes.get(name)?.sinceMs;
   }
 
   /** When its process was last thawed. */

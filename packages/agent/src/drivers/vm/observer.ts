@@ -244,7 +244,8 @@ export class Observer {
   async #observeVm(name: string, surveys: InspectorCache): Promise<ObservedVm | undefined> {
     const { layout, frozen } = this.#options;
     const { claim, process, live } = await this.#inspect(name, surveys);
-    const isFrozen = await frozen.poll(name, process?.pid);
+    await frozen.poll(name, process?.pid);
+    const frozenAtMs = frozen.frozenAtMs(name);
     const thawedAtMs = process && this.#continuedAtMs(name, process.pid);
     if (claim.kind === 'free') return undefined;
     const { links, isLinked } = await readRunners(layout, name);
@@ -280,7 +281,7 @@ export class Observer {
       ...(running && this.#processOf(marker, running)),
       ...(await readLastEnd(layout, name, marker, running)),
       ...used,
-      ...(isFrozen ? { frozen: true } : {}),
+      ...(frozenAtMs !== undefined && { frozen: true, frozenAtMs }),
       ...(thawedAtMs === undefined ? {} : { thawedAtMs }),
     };
   }

@@ -134,7 +134,7 @@ for (const make of ['ln -s ../../private/text', 'ln -s ../../private', 'mkfifo',
     const pid = await start();
     plant();
     t.equal(await supervisor.consoleText('web', MARKER), '');
-    t.equal(await fence.hasFrozen('web', pid), false);
+    t.equal(await fence.frozenAtMs('web', pid), undefined);
     await supervisor.stop('web', 60_000);
     t.notOk(await isAlive(pid));
     t.equal(await readFile(layout.path('web', 'asked-by'), 'utf8'), `${owner.uid}\n`);

@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
+import type { Situation } from '@n3x/core/api/situation-schemas';
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import t from 'tap';
 import { ApiDouble, apiError, scratchDirectory } from '../../testing/api-double.ts';
@@ -54,10 +55,31 @@ t.test('refused tokens', async (t) => {
   t.equal(api.requests.length, asked, 'n3xd is not asked');
 });
 
-t.test('status says that its host is overloaded', async (t) => {
+t.test('status begins with the situation', async (t) => {
   const api = await ApiDouble.start(t);
-  api.on('getCluster', () => makeStatus({ local: { ...makeStatus().local, overloaded: true } }));
-  t.match((await runCli(['cluster', 'status', '--socket', api.socket])).stdout, /this host is overloaded: look for/);
+  const cause = { code: 'HostDown', severity: 'error', fact: 'n1 is down' } as const;
+  const next = { message: 'web starts on n3', inMs: 115_500 };
+  const situations: Situation[] = [
+    { ...cause, kind: 'host', name: 'n1', actions: [{ name: 'switchOn', target: 'n1' }] },
+    { ...cause, kind: 'vm', name: 'web', next, actions: [{ name: 'failover', target: 'web' }] },
+    {
+      ...cause,
+      kind: 'vm',
+      name: 'db',
+      next: { message: 'db waits for n1' },
+      detail: 'No other host has its data.',
+      actions: [],
+    },
+  ];
+  api.on('getCluster', () => makeStatus({ situations }));
+  const { stdout } = await runCli(['cluster', 'status', '--socket', api.socket]);
+  t.same(stdout.replaceAll(/: +/g, ': ').split('\n').slice(0, 5), [
+    'Situation: n1 is down. web starts on n3 in 1:56.',
+    'Fail over now: n3xctl vm failover web',
+    'Switch on: n3xctl host power n1 on',
+    'Also: db waits for n1.',
+    'Detail: No other host has its data.',
+  ]);
 });
 
 t.test('status says how the quorum is', async (t) => {

@@ -4,8 +4,10 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import { describeError, ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { parseToken } from '@n3x/core/join/token';
 import type { Context } from '../../invocation/context.ts';
-import { clusterText, withoutQuorumText } from '../../output/cluster-text.ts';
+import { clusterText } from '../../output/cluster-text.ts';
 import { CommandFailure, NO_QUORUM_ADVICE } from '../../output/error-report.ts';
+import { situationFields } from '../../output/situation-text.ts';
+import { renderFields } from '../../output/table.ts';
 import { Deadline } from '../../sdk/client/deadline.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseClusterSettings } from '../../sdk/requests/cluster-settings.ts';
@@ -87,16 +89,16 @@ async function coverageOf({ client }: Context): Promise<string> {
 const LOCAL_MS = 2_000;
 
 /**
- * Rethrows the error. If the quorum is missing, adds a hint about what happens to the VMs of the answering host
- * meanwhile.
+ * Rethrows the error. If the quorum is missing, adds the situation as the answering host sees it.
  */
 async function explainNoQuorum(context: Context, error: unknown): Promise<never> {
   if (!(error instanceof N3xError) || error.code !== ERROR_CODES.noQuorum) throw error;
-  const localStatus = context.call('getLocal', { deadline: new Deadline(LOCAL_MS) });
+  const asked = context.call('listSituations', { deadline: new Deadline(LOCAL_MS), query: { consistency: 'stale' } });
   // Without an answer, the first error says enough.
-  const meanwhile = await localStatus.then(withoutQuorumText, () => undefined);
-  if (meanwhile === undefined) throw error;
-  const hint = `${meanwhile}; ${NO_QUORUM_ADVICE}`;
+  const { items } = await asked.catch(() => ({ items: [] }));
+  if (items.length === 0) throw error;
+  const told = renderFields(situationFields(items, (_, text) => text, Date.now()));
+  const hint = `${NO_QUORUM_ADVICE}\n${told.trimEnd()}`;
   throw new CommandFailure(error.code, error.message, { hint, details: { ...error.details } });
 }
 

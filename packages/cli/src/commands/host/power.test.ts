@@ -212,13 +212,19 @@ t.test('run-alone refuses a host with a quorum, and says what it risks', async (
 t.test('without a quorum, the status says what the VMs do', async (t) => {
   const { api, world, ctl } = await double(t);
   world.local = { ...world.local, leaderId: 0 };
-  t.match((await ctl('cluster status --stale')).stdout, /^Meanwhile: +fenced VMs on n1 are frozen.*host run-alone/m);
-  world.local = { ...world.local, runsAlone: true };
-  t.match((await ctl('cluster status --stale')).stdout, /^Meanwhile: +n1 runs alone/m);
+  const about = { kind: 'cluster', name: 'lab', code: 'NoQuorum', severity: 'error', fact: 'No quorum' } as const;
+  api.on('listSituations', () => ({
+    items: [{ ...about, actions: [{ name: 'runAlone' as const, target: 'n1' }] }],
+    index: 1,
+    stale: true,
+  }));
   api.on('getCluster', () => {
     throw apiError(ERROR_CODES.noQuorum, 'no quorum');
   });
-  t.match(await ctl('cluster status --timeout 2s'), { code: 5, stderr: /hint: n1 runs alone.*--stale/ });
+  t.match(await ctl('cluster status --timeout 2s'), {
+    code: 5,
+    stderr: /hint: .*--stale.*No quorum.*n3xctl host run-alone \(only if all other hosts are off/s,
+  });
   api.on('listVms', () => {
     throw apiError(ERROR_CODES.noQuorum, 'no quorum');
   });

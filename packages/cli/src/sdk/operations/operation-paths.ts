@@ -217,6 +217,7 @@ export const OPERATIONS = {
   getLocalAudit: { method: 'GET', path: '/v1/local/audit' },
   getLocalAuditProof: { method: 'GET', path: '/v1/local/audit/proof' },
   listWarnings: { method: 'GET', path: '/v1/warnings' },
+  listSituations: { method: 'GET', path: '/v1/situations' },
   listChannels: { method: 'GET', path: '/v1/channels' },
   createChannel: { method: 'PUT', path: '/v1/channels/:name' },
   deleteChannel: { method: 'DELETE', path: '/v1/channels/:name' },

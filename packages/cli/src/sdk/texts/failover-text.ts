@@ -1,4 +1,4 @@
-/** Explains why the data of a VM prevents or delays a failover, for n3xctl and the web UI. */
+/** Explains why the data of a VM prevents a failover, for n3xctl and the web UI. */
 import type { VmView } from '@n3x/core/api/schemas';
 
 /** The parts of a VM that say where its data is. */
@@ -28,18 +28,4 @@ export function volumesWaitText({ spec, volumes = [], replicas, data, home, stat
   if (home !== undefined && !hasNoHostData) return 'it waits for its host, where its own flake may keep data';
   if (!volumes.some(({ created, mirror }) => created && mirror === undefined)) return undefined;
   return 'it waits for its host, which has its volumes. On a pool with snapshots, --max-loss replicates them for a failover';
-}
-
-const WAIT_CAUSES = {
-  lost: '',
-  heard: ', which is slow but still alive',
-  outage: ', which may be booting after an outage',
-} as const;
-
-/** The countdown of a VM that fails over to its replica unless its host comes back. Undefined if it does not wait. */
-export function countdownText({ name, replicas }: Pick<VmView, 'name' | 'replicas'>): string | undefined {
-  if (replicas?.wait === undefined) return undefined;
-  const seconds = Math.ceil(replicas.wait.leftMs / 1000);
-  const left = `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')}`;
-  return `waits ${left} more for its host${WAIT_CAUSES[replicas.wait.cause]}, and then loses writes. To fail over now: n3xctl vm failover ${name}`;
 }

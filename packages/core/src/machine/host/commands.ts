@@ -12,6 +12,7 @@ import { hostFactsSchema, hostRoleSchema, hostSettingsSchema } from '../../model
 import { hostTroubleSchema } from '../../model/host/host-trouble.ts';
 import { powerMethodSchema } from '../../model/host/power-method.ts';
 import { restartCauseSchema } from '../../model/host/restarting.ts';
+import { SIGHTINGS_MAX, sightingSchema, witnessedSchema } from '../../model/host/witness.ts';
 import { labelChangesSchema, nameSchema } from '../../model/names.ts';
 import { vmNameSchema } from '../../model/vm/vm-name.ts';
 import { hostId, uid } from '../command-fields.ts';
@@ -165,6 +166,13 @@ export const HOST_COMMANDS = [
   z.strictObject({ type: z.literal('hostResynced'), hostId, index: z.int() }),
   /** After a recovery, the host has reported each of its guests that is newer than the state. */
   z.strictObject({ type: z.literal('hostGuestsCompared'), hostId }),
+  /** A host reports what has happened. `after` says how many sightings of its run come before these. */
+  z.strictObject({
+    type: z.literal('hostWitnessed'),
+    hostId,
+    after: witnessedSchema,
+    sightings: z.array(sightingSchema).min(1).max(SIGHTINGS_MAX),
+  }),
   /** Reports that a command of the host keeps being refused. Without `refusal`, the problem has ended. */
   z.strictObject({ type: z.literal('hostRefusal'), hostId, refusal: refusalSchema.optional() }),
   /** The membership controller has removed a leaving host from the Raft group. */

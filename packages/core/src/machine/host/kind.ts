@@ -14,6 +14,7 @@ import { applyHostRefusal } from './refusal.ts';
 import { applyHostRekey, applyHostRekeyAsk } from './rekey.ts';
 import { applyHostRestarting, applyHostRestartOver } from './restart.ts';
 import { applyTokenCreate, applyTokenRevoke } from './token.ts';
+import { applyHostWitnessed } from './witnessed.ts';
 
 /** Hosts and their join tokens. */
 export const HOST = kind({
@@ -41,6 +42,7 @@ export const HOST = kind({
     hostResync: { needs: 'govern', apply: applyHostResync },
     hostResynced: { needs: 'host', apply: applyHostResynced },
     hostGuestsCompared: { since: 9, needs: 'host', apply: applyHostGuestsCompared },
+    hostWitnessed: { since: 9, needs: 'host', apply: applyHostWitnessed },
     hostRefusal: { needs: 'host', apply: applyHostRefusal },
     hostRemoved: { needs: 'server', apply: applyHostRemoved },
   },

@@ -29,6 +29,12 @@ const MIRROR_GAP_TEXTS: Readonly<
   behind: { why: 'has an outdated image of', remedy: (host, owner) => `let ${host} catch up with ${owner}` },
 };
 
+function dataText({ volume, others, on, gap }: Misfit & { rule: 'data' }): string {
+  const volumes = others === undefined ? `volume ${volume}` : 'volumes';
+  if (gap !== undefined) return `${MIRROR_GAP_TEXTS[gap].why} its mirrored ${volumes}`;
+  return `does not have its ${volume === '' ? 'data' : volumes}, which ${others === undefined ? 'is' : 'are'} on ${on}`;
+}
+
 /** Why a VM does not fit, as text to follow the host's name: `has 6G of memory free of 8G`. */
 export function describeMisfit(misfit: Misfit): string {
   switch (misfit.rule) {
@@ -69,10 +75,7 @@ export function describeMisfit(misfit: Misfit): string {
     case 'memory':
       return `has ${amountText(misfit.free)} of memory free of ${amountText(misfit.capacity)}`;
     case 'data':
-      if (misfit.gap !== undefined) return `${MIRROR_GAP_TEXTS[misfit.gap].why} its mirrored volume ${misfit.volume}`;
-      return misfit.volume === ''
-        ? `does not have its data, which is on ${misfit.on}`
-        : `does not have its volume ${misfit.volume}, which is on ${misfit.on}`;
+      return dataText(misfit);
     case 'pool':
       return misfit.failure === undefined
         ? `has no pool ${misfit.pool}, only ${misfit.has.join(', ')}`

@@ -88,9 +88,15 @@ export type Misfit =
   | ({ readonly rule: 'memory' } & Shortage)
   /**
    * The VM's data is on the host `on`. `volume` is empty for data that n3x does not manage. For a mirrored volume,
-   * `gap` says why this host cannot open it.
+   * `gap` says why this host cannot open it. `others` counts the further volumes of which the same is true.
    */
-  | { readonly rule: 'data'; readonly volume: string; readonly on: string; readonly gap?: TakeOverObstacle }
+  | {
+      readonly rule: 'data';
+      readonly volume: string;
+      readonly on: string;
+      readonly gap?: TakeOverObstacle;
+      others?: number;
+    }
   /** The host lacks the pool, or cannot use it because of `failure`. */
   | { readonly rule: 'pool'; readonly pool: string; readonly has: readonly string[]; readonly failure?: string }
   /** The VM has a limit for lost data, and would get no replicas in this pool. */
@@ -291,7 +297,11 @@ function dataMisfits(vm: Vm, host: Host, loads: Loads, needed: PoolNeeds, foundS
     const comes = mayDropData || isCopied;
     if (isElsewhere(volume, host.id) && !comes) {
       const gap = takeOverObstacle(volume, host);
-      found = addMisfit(found, { rule: 'data', volume: name, on: place?.host ?? 'no host', ...(gap && { gap }) });
+      const on = place?.host ?? 'no host';
+      const last = found?.at(-1);
+      if (last?.rule === 'data' && last.volume !== '' && last.on === on && last.gap === gap)
+        last.others = (last.others ?? 0) + 1;
+      else found = addMisfit(found, { rule: 'data', volume: name, on, ...(gap && { gap }) });
       continue;
     }
     if (created && place?.hostId === host.id) continue;

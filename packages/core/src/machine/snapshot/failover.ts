@@ -50,10 +50,15 @@ export function replicaHostProblem(state: ClusterState, vm: Vm, host: Host): str
   return vm.replication?.hostIds.includes(host.id) === true ? undefined : roomProblem(state, host, vmVolumes(vm));
 }
 
+/** The VM as a failover to this host would leave it, before its assignment. */
+export function onReplica(state: ClusterState, vm: Vm, snapshot: Snapshot, host: Host): Vm {
+  return withReplaced(vm, replacements(state.index, snapshot, vmVolumes(vm), host));
+}
+
 /** Why the VM cannot continue on a host, as text to follow its name; undefined when it can. */
 function targetProblem(state: ClusterState, vm: Vm, snapshot: Snapshot, host: Host): string | undefined {
   if (host.id === dataHostId(vm)) return 'is the host that it leaves';
-  const vmOnTarget = withReplaced(vm, replacements(state.index, snapshot, vmVolumes(vm), host));
+  const vmOnTarget = onReplica(state, vm, snapshot, host);
   const brokenRules = misfits(vmOnTarget, host, vm.assignment === null ? state.indexes : loadsWithout(state, vm));
   if (brokenRules.length > 0) return brokenRules.map(describeMisfit).join(' and ');
   return failureProblem(host, vmVolumes(vm)) ?? replicaHostProblem(state, vm, host);

@@ -159,21 +159,23 @@ export class Transaction {
     this.#unwatched.push([recordKey(released), null]);
   }
 
-  /** Adds an event to the history. */
+  /** Adds an event to the history. `pastMs` is the wall-clock time of one that is reported afterwards. */
   event(
     about: ClusterEvent['about'],
     reason: string,
     message: string,
     severity: ClusterEvent['severity'] = 'info',
+    pastMs?: number,
   ): void {
     const event: ClusterEvent = inOrder<ClusterEvent>({
       about,
-      atMs: this.atMs,
+      atMs: pastMs ?? this.atMs,
       index: this.index,
       kind: 'event',
       message: clip(message, 1024),
       ordinal: this.#eventCount,
       reason: clip(reason, 64),
+      ...(pastMs !== undefined && { recordedAtMs: this.atMs }),
       severity,
       ...(this.by === undefined ? {} : { by: { principal: this.by.principal, host: this.by.host } }),
     });

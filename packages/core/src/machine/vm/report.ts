@@ -7,6 +7,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import type { ClusterEvent } from '../../model/event.ts';
 import { isLeaving, moveOf } from '../../model/move/move.ts';
 import { skippedText } from '../../model/start-order/start-order.ts';
+import { FROZEN } from '../../model/vm/frozen.ts';
 import { LEASE_LOST } from '../../model/vm/health.ts';
 import { IGNORED_STOPS_SINCE, STOP_IGNORED } from '../../model/vm/ignored-stop.ts';
 import { killedText, STOPPED_HARD } from '../../model/vm/killed-text.ts';
@@ -58,6 +59,12 @@ const REASON: Partial<Record<VmPhase, string>> = {
 /** Whether a lost lease has just ended the VM. The phase may not show that: it can be `starting` before and after. */
 function hasLostLease({ status: before }: Vm, { reason }: VmStatus): boolean {
   return reason === LEASE_LOST && before.reason !== LEASE_LOST;
+}
+
+/** A report of a freeze comes late, if at all. The host tells its times afterwards (`host/witnessed.ts`). */
+function isFreezeOrThaw(tx: Transaction, { status: before }: Vm, { phase, reason, pid }: VmStatus): boolean {
+  const isThaw = before.reason === FROZEN && phase === 'running' && pid === before.pid;
+  return (reason === FROZEN || isThaw) && inForce(tx.state, 9);
 }
 
 /** Whether the guest has just ignored a stop. The phase may not show that: a guest that cannot be asked stays `running`. */
@@ -170,6 +177,7 @@ function recordStatusEvents(tx: Transaction, vm: Vm, status: VmStatus, stored: V
   // A guest that hangs is often unhealthy before its watchdog expires, so the phase alone would not show the change.
   const hasStalled = status.runState !== undefined && status.runState !== vm.status.runState;
   if (isNewlyIgnored(tx, vm, status)) tx.event(aboutVm(vm.name), STOP_IGNORED, status.message, 'warning');
+  else if (isFreezeOrThaw(tx, vm, status)) return;
   else if (status.phase !== vm.status.phase || halted || hasStalled || hasLostLease(vm, status))
     recordPhaseEvent(tx, stored);
 }

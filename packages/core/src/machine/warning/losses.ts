@@ -4,9 +4,11 @@
  */
 import { firstFew } from '../../base/first-few.ts';
 import { utcText } from '../../base/utc-text.ts';
+import { FROZEN } from '../../model/vm/frozen.ts';
 import { NOT_STOPPED } from '../../model/vm/ignored-stop.ts';
 import type { StoredVolume } from '../../model/volume/volume.ts';
 import type { Warning, WarningCode } from '../../model/warning/warning.ts';
+import { QUORUM_LOST } from '../host/witnessed.ts';
 import type { ClusterState } from '../state/state.ts';
 
 /**
@@ -25,11 +27,15 @@ const EVENT_CODES: ReadonlyMap<string, WarningCode> = new Map([
   ['RolledBack', 'UpdateRolledBack'],
   ['RunnerReverted', 'RunnerReverted'],
   [NOT_STOPPED, NOT_STOPPED],
+  [QUORUM_LOST, 'QuorumWasLost'],
+  [FROZEN, 'VmWasFrozen'],
 ]);
 /** Reasons of the events that follow the end of a guest. */
 const AFTER_END: ReadonlySet<string> = new Set(['Stopped', 'Starting']);
 /** Time in ms for which such an event is a warning. */
 const EVENT_WARNING_MS = 86_400_000;
+/** The same for an outage, which is over when it is reported, and leaves nothing to repair. */
+const OUTAGE_WARNING_MS = 3_600_000;
 
 /** The codes that a channel sends without its usual delay. */
 export const UNDELAYED_CODES: ReadonlySet<string> = new Set<WarningCode>([
@@ -89,13 +95,16 @@ function staysRolledBack(state: ClusterState, name: string): boolean {
 /** Returns a warning for the newest harmful event of each reason and object, within a day of `wallMs`. */
 export function harmfulEvents(state: ClusterState, wallMs: number): Loss[] {
   const newest = new Map<string, Loss>();
-  for (const { about, reason, message, atMs, index, severity } of state.events()) {
+  for (const { about, reason, message, atMs, recordedAtMs, index, severity } of state.events()) {
     const code = EVENT_CODES.get(reason);
     const { kind, name } = about;
     // The guest that did not stop has ended since.
     if (kind === 'vm' && AFTER_END.has(reason)) newest.delete(`${NOT_STOPPED} ${name}`);
-    if (code === undefined || severity === 'info' || Math.abs(wallMs - atMs) >= EVENT_WARNING_MS) continue;
-    if (kind !== 'host' && (kind !== 'vm' || state.vm(name) === undefined)) continue;
+    if (code === undefined || severity === 'info') continue;
+    // The last release recorded a freeze without its length.
+    if (reason === FROZEN && recordedAtMs === undefined) continue;
+    if (Math.abs(wallMs - (recordedAtMs ?? atMs)) >= (recordedAtMs ? OUTAGE_WARNING_MS : EVENT_WARNING_MS)) continue;
+    if (kind !== 'cluster' && kind !== 'host' && (kind !== 'vm' || state.vm(name) === undefined)) continue;
     if (code === 'UpdateRolledBack' && !staysRolledBack(state, name)) continue;
     // Each event has its own topic, so that a channel also notifies of a second event. But a drain asks a guest again
     // and again.

@@ -131,6 +131,8 @@ export const clusterSchema = z.strictObject({
    * loss.
    */
   resumedAtMs: z.number().optional(),
+  /** The term in which the last outage was recorded. The reports of other hosts about it are left out. */
+  outageTerm: z.int().optional(),
   /** Index of the last change to a policy, or to what a project approves. Absent before the first. */
   accessIndex: z.int().optional(),
   /** The public half of the key that opens the secrets in a backup. */

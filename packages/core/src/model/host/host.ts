@@ -30,6 +30,7 @@ import { qemuFactsSchema } from './qemu.ts';
 import { restartingSchema } from './restarting.ts';
 import { hostShapeSchema } from './shaping.ts';
 import { SHORTAGES_MAX, shortageSchema } from './space.ts';
+import { witnessedSchema } from './witness.ts';
 
 /** Maximum number of microVMs, and of volumes, that a host names in `unrecorded`. */
 export const UNRECORDED_MAX = 64;
@@ -265,6 +266,7 @@ export const hostSchema = z.strictObject({
   divergence: divergenceSchema.optional(),
   /** Set while a command of its workers or controllers keeps being refused. */
   refusal: refusalSchema.optional(),
+  witnessed: witnessedSchema.optional(),
   /** How other hosts switch its power. Absent until a user sets it. */
   powerMethod: powerMethodSchema.optional(),
   /**

@@ -87,6 +87,8 @@ export const WARNING_CODES = {
   ClusterPaused: 'error',
   ScheduleEmpty: 'warning',
   WritesLost: 'error',
+  QuorumWasLost: 'warning',
+  VmWasFrozen: 'warning',
   LeaseOutlived: 'error',
   MigrationCrashed: 'warning',
   UpdateRolledBack: 'warning',

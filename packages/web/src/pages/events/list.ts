@@ -35,12 +35,14 @@ function worstOf(groups: ReadonlyMap<number, ClusterEvent[]>): [number, ClusterE
 
 /** The slider has a step for each index with events, and a last one for now. */
 function slider(events: readonly ClusterEvent[], at: number | undefined, setAt: (at: string) => void): View {
-  const steps = worstOf(Map.groupBy(events, ({ index }) => index)).map(([, event]) => event);
+  const steps = worstOf(Map.groupBy(events, ({ index }) => index))
+    .sort(([a], [b]) => a - b)
+    .map(([, event]) => event);
   const position = at === undefined ? steps.length : steps.findLastIndex(({ index }) => index <= at);
   const event = steps[position];
   // Without an event at this position, the slider is either at its end, or before the oldest event.
   const text = event
-    ? `${MOMENT.format(event.atMs)} · ${event.about.kind} ${event.about.name}: ${event.reason}`
+    ? `${MOMENT.format(event.recordedAtMs ?? event.atMs)} · ${event.about.kind} ${event.about.name}: ${event.reason}`
     : at === undefined
       ? 'Now'
       : `Index ${at}`;
@@ -118,7 +120,10 @@ export function EventsPage(): View {
   };
   const time = (event: ClusterEvent) => {
     const text = h('time', null, MOMENT.format(event.atMs));
-    return isInHistory(event) ? button(text, () => goToIndex(event.index), 'inline') : dim(text);
+    // The log has no state for the time of an event that was reported afterwards.
+    return isInHistory(event) && event.recordedAtMs === undefined
+      ? button(text, () => goToIndex(event.index), 'inline')
+      : dim(text);
   };
   return page(
     {

@@ -2,7 +2,7 @@
 import type { ClusterEvent } from '@n3x/core/model/event';
 import { LOCAL } from '../../api/client.ts';
 import { useRead } from '../../live/reading.ts';
-import { age, badge, box, card, dim, link, type View } from '../../parts/elements.ts';
+import { age, badge, box, card, dim, link, prose, type View } from '../../parts/elements.ts';
 import { objectLink } from '../../parts/objects.ts';
 import { empty, loaded } from '../../parts/page.ts';
 import { type Column, table } from '../../parts/table.ts';
@@ -38,7 +38,7 @@ export function eventTable(
       {
         head: 'Message',
         classes: 'prose',
-        cell: ({ message, by }) => box('message', message, by && dim(` · by ${by.principal} on ${by.host}`)),
+        cell: ({ message, by }) => box('message', prose(message), by && dim(` · by ${by.principal} on ${by.host}`)),
       },
     ],
   });

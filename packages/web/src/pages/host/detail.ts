@@ -1,6 +1,5 @@
 /** The page of one host. */
 
-import { absenceText } from '@n3x/cli/sdk/texts/host-absence';
 import type { HostView } from '@n3x/core/api/schemas';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
@@ -11,22 +10,10 @@ import { useRead } from '../../live/reading.ts';
 import { vms } from '../../live/vms.ts';
 import { action } from '../../parts/action.ts';
 import { ctl } from '../../parts/command.ts';
-import {
-  age,
-  badge,
-  box,
-  card,
-  code,
-  dim,
-  fields,
-  link,
-  meter,
-  notice,
-  tags,
-  type View,
-} from '../../parts/elements.ts';
+import { age, badge, box, card, code, dim, fields, link, meter, tags, type View } from '../../parts/elements.ts';
 import { hostState, objectLink } from '../../parts/objects.ts';
 import { empty, loaded, page } from '../../parts/page.ts';
+import { Situations } from '../../parts/situations.ts';
 import { table } from '../../parts/table.ts';
 import { useTabs } from '../../parts/tabs.ts';
 import { count } from '../../parts/words.ts';
@@ -107,13 +94,8 @@ function overview(host: HostView): View {
       (pool.capacityMib === null ? 'not measured' : meter(pool.usedMib, pool.capacityMib, roughSizeMib)),
   ]);
   return [
-    host.reachable
-      ? h(Usage, { kind: 'host', name })
-      : notice(
-          'bad',
-          absenceText(host) ?? `The leader does not reach ${name}`,
-          'VMs that may fail over restart on other hosts. The others wait for this host.',
-        ),
+    host.situations && h(Situations, { items: host.situations, hasLinks: true }),
+    host.reachable && h(Usage, { kind: 'host', name }),
     host.drain && h(DrainCard, { name }),
     box(
       'columns',
@@ -147,7 +129,7 @@ function overview(host: HostView): View {
 }
 
 export function HostPage({ name }: { name: string }): View {
-  const reading = useRead('getHost', { params: { name }, query: LOCAL }, ['host', 'vm', 'volume']);
+  const reading = useRead('getHost', { params: { name }, query: LOCAL }, ['host', 'vm', 'volume', 'clock']);
   const [tab, tabs] = useTabs<HostView>([
     { title: 'Overview', command: ctl('host show', name), draw: overview },
     { title: 'Doctor', command: ctl('doctor', name), draw: () => h(Doctor, { name }) },

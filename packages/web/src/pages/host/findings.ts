@@ -5,7 +5,7 @@ import { call } from '../../api/client.ts';
 import { useRead } from '../../live/reading.ts';
 import { action } from '../../parts/action.ts';
 import { command, ctl } from '../../parts/command.ts';
-import { age, badge, box, button, card, code, type View } from '../../parts/elements.ts';
+import { age, badge, box, button, card, code, prose, type View } from '../../parts/elements.ts';
 import { empty, loaded } from '../../parts/page.ts';
 import { table } from '../../parts/table.ts';
 import { bytes } from '../../parts/words.ts';
@@ -22,7 +22,11 @@ function Findings({ name }: { name: string }): View {
       columns: [
         { head: 'Result', cell: (one) => badge(STATUS_TONES[one.status], one.status) },
         { head: 'Check', classes: 'plain', cell: (one) => code(one.id) },
-        { head: 'Finding', classes: 'prose', cell: (one) => [box('', one.message), one.remedy && command(one.remedy)] },
+        {
+          head: 'Finding',
+          classes: 'prose',
+          cell: (one) => [box('', prose(one.message)), one.remedy && command(one.remedy)],
+        },
       ],
     }),
     box(

@@ -13,7 +13,7 @@ import { action } from '../../parts/action.ts';
 import { ctl } from '../../parts/command.ts';
 import { box, card, code, dim, notice, type View } from '../../parts/elements.ts';
 import { useListing } from '../../parts/listing.ts';
-import { empty, loaded, page, prose } from '../../parts/page.ts';
+import { empty, loaded, page } from '../../parts/page.ts';
 import { actionColumn, table } from '../../parts/table.ts';
 import { formButton } from '../form-button.ts';
 
@@ -30,7 +30,7 @@ function Hardware({ hosts }: { hosts: readonly string[] }): View {
     data && formButton({ label, needs: 'device.create', form: (forms) => forms.addDevice(data, one) });
   const onChange = ({ currentTarget }: { currentTarget: HTMLSelectElement }) => choose(currentTarget.value);
   return [
-    data?.problems.map(({ device, message }) => notice('warn', `${device} on ${name}`, prose(message))),
+    data?.problems.map(({ device, message }) => notice('warn', `${device} on ${name}`, message)),
     card(
       'Hardware',
       box(

@@ -23,10 +23,10 @@ import { call, LOCAL } from '../../api/client.ts';
 import { type Trigger, useRead } from '../../live/reading.ts';
 import { action } from '../../parts/action.ts';
 import { ctl } from '../../parts/command.ts';
-import { age, badge, box, card, code, dim, fields, notice, type Tone, type View } from '../../parts/elements.ts';
+import { age, badge, box, card, code, dim, fields, notice, prose, type Tone, type View } from '../../parts/elements.ts';
 import { useListing } from '../../parts/listing.ts';
 import { objectLink } from '../../parts/objects.ts';
-import { empty, loaded, page, prose } from '../../parts/page.ts';
+import { empty, loaded, page } from '../../parts/page.ts';
 import { type Column, table } from '../../parts/table.ts';
 import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
@@ -73,7 +73,7 @@ export function FollowsPage(): View {
         { head: 'State', cell: stateBadge },
         { head: 'Deployed', cell: (one) => commitId(one.deployed?.commit) },
         { head: 'Pending', cell: (one) => commitId(one.change?.commit) },
-        { head: 'Details', classes: 'prose', cell: (one) => [prose(one.message), box('dim', one.settings.flake)] },
+        { head: 'Details', classes: 'prose', cell: (one) => [one.message, box('dim', one.settings.flake)] },
       ],
     }),
   );
@@ -237,7 +237,7 @@ function notes({ notes: rows = [] }: FollowDetail): View {
       columns: [
         { head: 'Commit', cell: (one) => commitId(one.commit) },
         { head: 'Object', cell: ({ kind, name }) => [dim(`${kind} `), name] },
-        { head: 'Note', classes: 'prose', cell: (one) => prose(one.message) },
+        { head: 'Note', classes: 'prose', cell: (one) => one.message },
       ],
     }),
   );
@@ -253,7 +253,11 @@ function commitsTable({ outcomes }: FollowView): View {
       { head: 'Commit', cell: (one) => commitId(one.commit) },
       { head: 'Result', cell: ({ result }) => badge(RESULT_TONES[result] ?? 'bad', result) },
       { head: 'When', cell: (one) => age(one.atMs, ' ago') },
-      { head: 'Subject', classes: 'prose', cell: (one) => [one.subject, box('dim', prose(one.message))] },
+      {
+        head: 'Subject',
+        classes: 'prose',
+        cell: (one) => [h('span', null, one.subject), box('dim', prose(one.message))],
+      },
     ],
   });
 }
@@ -271,7 +275,7 @@ export function FollowPage({ name }: { name: string }): View {
       actions: data && actions(data),
     },
     loaded(reading, (follow) => [
-      notice(toneOf(follow), STATES[follow.state][1], follow.message && prose(follow.message)),
+      notice(toneOf(follow), STATES[follow.state][1], follow.message),
       branchCard(follow),
       notes(follow),
       hostAndObjectCards(follow),

@@ -2,10 +2,9 @@
 import { type PendingChange, pendingChanges, revertedSpec } from '@n3x/cli/sdk/requests/pending';
 import type { VmView } from '@n3x/core/api/schemas';
 import { call } from '../../api/client.ts';
-import { labelOf } from '../../forms/vm/labels.ts';
 import { action } from '../../parts/action.ts';
 import { box, card, dim, notice, type View } from '../../parts/elements.ts';
-import { prose } from '../../parts/page.ts';
+import { labelOf } from '../../parts/flag-labels.ts';
 import { actionColumn, table } from '../../parts/table.ts';
 
 /**
@@ -66,7 +65,7 @@ export function Pending({ vm }: { vm: VmView }): View {
         }),
       changes.length > 1 && dropButton('Drop the pending changes of', 'Drop all', []),
     ),
-    pending?.problem && notice('warn', 'They cannot take effect now', prose(pending.problem)),
+    pending?.problem && notice('warn', 'They cannot take effect now', pending.problem),
     table({
       label: 'Pending changes',
       rows,

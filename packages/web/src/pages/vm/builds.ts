@@ -6,7 +6,7 @@ import { h } from 'preact';
 import { call, LOCAL } from '../../api/client.ts';
 import { useRead } from '../../live/reading.ts';
 import { action } from '../../parts/action.ts';
-import { age, badge, box, code, dim, type View } from '../../parts/elements.ts';
+import { age, badge, box, code, dim, prose, type View } from '../../parts/elements.ts';
 import { loaded } from '../../parts/page.ts';
 import { table } from '../../parts/table.ts';
 
@@ -24,7 +24,7 @@ function changesCell({ spec, restores, message, runner }: RevisionView, before: 
     specChanges.map((one) =>
       box('', h('code', null, `${one.path}: `, h('del', null, shown(one.old)), ' → ', h('ins', null, shown(one.new)))),
     ),
-    box('', message),
+    box('', prose(message)),
     (spec.source.kind === 'flake' || spec.source.boot === undefined) && dim(code(runner)),
   ];
 }

@@ -1,7 +1,6 @@
 /** The page of one VM. */
 
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
-import { countdownText } from '@n3x/cli/sdk/texts/failover-text';
 import { cpuText, liveMigrationText, moveFields } from '@n3x/cli/sdk/texts/move-text';
 import { standbyText } from '@n3x/cli/sdk/texts/standby-text';
 import type { GuestReport } from '@n3x/core/api/guest-routes';
@@ -17,6 +16,7 @@ import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import { killedText } from '@n3x/core/model/vm/killed-text';
 import { hasScreen } from '@n3x/core/model/vm/screen';
 import { h } from 'preact';
+import { useMemo } from 'preact/hooks';
 import { LOCAL, send } from '../../api/client.ts';
 import { go, useParameter } from '../../live/address.ts';
 import { useIsBarred } from '../../live/caller.ts';
@@ -33,13 +33,15 @@ import {
   link,
   meter,
   notice,
+  prose,
   tags,
   type View,
 } from '../../parts/elements.ts';
 import { Log, TAIL } from '../../parts/log.ts';
-import { objectLink, PHASE_TONES, vmBadge } from '../../parts/objects.ts';
+import { objectLink, vmBadge } from '../../parts/objects.ts';
 import { onDemand } from '../../parts/on-demand.ts';
-import { empty, loaded, page, prose } from '../../parts/page.ts';
+import { empty, loaded, page } from '../../parts/page.ts';
+import { Situations } from '../../parts/situations.ts';
 import { useTabs } from '../../parts/tabs.ts';
 import { count } from '../../parts/words.ts';
 import { LastEvents } from '../events/table.ts';
@@ -120,28 +122,17 @@ function startsAfter({ name, spec }: VmView): View {
 }
 
 /**
- * The notices about the VM's state: the reason for its phase, pending changes, its work, and problems with quotas,
+ * The notices about the VM's state: pending changes, its work, and problems with quotas,
  * mirrors, backups and other regular copies.
  */
 function stateNotices(vm: VmView): View {
-  const { name, phase, status, moveFailure, overQuota, replaced, copies, mirrorProblem, standby } = vm;
-  const logKind = phase === 'building' || status.reason.includes('Build') ? 'build' : 'console';
-  // With these reasons, something that the VM needs is missing. The notice is then a warning in any phase.
-  const isPartMissing = ['DeviceMissing', 'KeysPending', 'VolumesDiffer'].includes(status.reason);
-  const hasLog = ['building', 'failed', 'unhealthy'].includes(phase);
+  const { name, phase, moveFailure, overQuota, replaced, copies, mirrorProblem, standby } = vm;
   return [
-    status.message &&
-      notice(
-        isPartMissing ? 'warn' : PHASE_TONES[phase],
-        `${name} ${phase === 'failed' ? 'has' : 'is'} ${phase}`,
-        box('reason', isPartMissing ? prose(status.message) : status.message),
-        hasLog && link(`/vms/${name}?tab=logs&log=${logKind}`, `Read the ${logKind} log`),
-      ),
     vm.pending && h(Pending, { vm }),
     activityNotices(vm),
     moveFailure && notice('warn', 'Its last move failed', moveFailure.message),
     overQuota && notice('warn', 'It exceeds a quota', overQuota),
-    mirrorProblem && notice('warn', 'Its mirror is degraded', prose(mirrorProblem)),
+    mirrorProblem && notice('warn', 'Its mirror is degraded', mirrorProblem),
     Object.entries(copies ?? {}).map(
       ([kind, copy]) => copy?.problem && notice('warn', `Its ${kind}s have a problem`, copy.problem.message),
     ),
@@ -167,7 +158,7 @@ function Overview({ vm }: { vm: VmView }): View {
   const { notes: _, ...annotations } = vm.annotations ?? {};
   return [
     stateNotices(vm),
-    vm.phase === 'pending' && h(Placement, { vm }),
+    vm.phase === 'pending' && !vm.situation?.next && h(Placement, { vm }),
     h(Summary, { vm, guest }),
     vm.annotations?.notes !== undefined && notesCard(vm),
     usageCharts(vm),
@@ -183,10 +174,9 @@ function Overview({ vm }: { vm: VmView }): View {
           Networks: vm.allocation.addresses?.map(({ network }) => network).join(', '),
           MACs: code(vm.allocation.macs.join(', ')),
           Replica: replicaState(vm.replicas),
-          Countdown: countdownText(vm),
           Standby: vm.standby && (vm.standby.warning === null ? standbyText(vm.standby) : 'no host is ready'),
           Busy: vm.activities?.map(({ message }) => `it ${message}`).join('; '),
-          'Live migration': liveMigrationText(vm),
+          'Live migration': prose(liveMigrationText(vm)),
           ...Object.fromEntries(moveFields(vm)),
           'Recent restarts': status.startedAgain,
           'Last start': status.skipped && skippedText(status.skipped),
@@ -207,7 +197,7 @@ function Overview({ vm }: { vm: VmView }): View {
             Folders: spec.source.shares?.map(({ name, mountPoint }) => `${name} at ${mountPoint}`).join(', '),
           }),
           'Starts after': startsAfter(vm),
-          'If its host dies': ifHostDies(vm),
+          'If its host dies': prose(ifHostDies(vm)),
           Labels: tags(spec.labels),
         }),
         h(
@@ -245,6 +235,7 @@ function screenTab(vm: VmView): View {
 export function VmPage({ name }: { name: string }): View {
   const reading = useRead('getVm', { params: { name }, query: LOCAL }, [`vm/${name}`, 'host', 'clock']);
   const { data } = reading;
+  const items = useMemo(() => [data?.situation ?? []].flat(), [data]);
   const [log, setLog] = useParameter('log');
   const isBarred = useIsBarred('vm.console', { name });
   const kind = log === 'build' || isBarred ? 'build' : 'console';
@@ -298,7 +289,10 @@ export function VmPage({ name }: { name: string }): View {
       state: data && [vmBadge(data), dim('for ', age(data.status.sinceMs))],
     },
     loaded(reading, (vm) => [
+      // An outage comes first, and on every tab.
+      vm.situation?.next && h(Situations, { items }),
       box('bar', tabs, h(VmActionBar, { vm, more: settingButtons(vm), deleted: () => go('/vms') })),
+      !vm.situation?.next && ['Overview', 'Hardware'].includes(tab.title) && h(Situations, { items }),
       tab.draw(vm),
     ]),
   );

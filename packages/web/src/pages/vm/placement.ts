@@ -6,7 +6,7 @@ import { useState } from 'preact/hooks';
 import { call, LOCAL } from '../../api/client.ts';
 import { useRead } from '../../live/reading.ts';
 import { action } from '../../parts/action.ts';
-import { age, badge, box, button, card, choice, dim, type View } from '../../parts/elements.ts';
+import { age, badge, box, button, card, choice, dim, prose, type View } from '../../parts/elements.ts';
 import { objectLink } from '../../parts/objects.ts';
 import { loaded } from '../../parts/page.ts';
 import { count, some } from '../../parts/words.ts';
@@ -62,7 +62,7 @@ function hostColumn({ host, here, fits, rules, score, parts }: HostRating, view:
       fits ? badge(chosen ? 'good' : 'quiet', badgeText) : badge('bad', 'ruled out'),
     ),
     rules.map(({ text, remedy }) =>
-      box('', h('p', null, text), remedy && h('p', { class: 'dim' }, `What helps: ${remedy}`)),
+      box('', h('p', null, prose(text)), remedy && h('p', { class: 'dim' }, prose(`What helps: ${remedy}`))),
     ),
     parts.map(({ part, points }) =>
       box(
@@ -75,7 +75,7 @@ function hostColumn({ host, here, fits, rules, score, parts }: HostRating, view:
       ),
     ),
     score !== null && box('between', 'Score', h('strong', null, score.toFixed(1))),
-    isNow && fits && !here && moveButton(host, vm),
+    isNow && fits && !here && !vm.situation?.next && moveButton(host, vm),
   );
 }
 
@@ -114,14 +114,15 @@ export function Placement({ vm }: { vm: VmView }): View {
       box(
         'stack',
         // Leave out the summary if it repeats the VM's status message.
-        !(vm.status.message && view.summary.includes(vm.status.message)) && h('p', null, `${vm.name} ${view.summary}`),
+        !(vm.status.message && view.summary.includes(vm.status.message)) &&
+          h('p', null, prose(`${vm.name} ${view.summary}`)),
         h(
           'ul',
           { class: 'opinions', 'aria-label': 'Hosts' },
           view.hosts.slice(0, limit).map((rating) => hostColumn(rating, view, vm)),
         ),
         view.hosts.length > limit && button(`Show all ${view.hosts.length} hosts`, () => setLimit(view.hosts.length)),
-        view.notes?.map((note) => dim(note)),
+        view.notes?.map((note) => dim(prose(note))),
       ),
       box('remark', decisionSummary(view)),
     ]),

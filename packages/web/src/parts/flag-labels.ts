@@ -1,4 +1,4 @@
-/** The labels and hints with which the forms show the flags of a VM. */
+/** The labels and hints with which the page shows the flags of a VM. */
 import type { VmFlag } from '@n3x/cli/sdk/requests/flag-kinds';
 
 /** By flag: its label, and a hint if its help in n3xctl names other flags or files. */
@@ -83,6 +83,12 @@ const capitalise = (text: string) => text.charAt(0).toUpperCase() + text.slice(1
 /** The label of a flag. A flag without an entry gets its name in words. */
 export const labelOf = ({ name, long }: VmFlag): string =>
   FLAG_TEXTS[name]?.[0] ?? capitalise(long.slice(2).replaceAll('-', ' '));
+
+/** What the page calls a flag in a message, such as `--max-loss`. Undefined if no form of a VM has it. */
+export function flagLabel(flag: string): string | undefined {
+  if (flag.startsWith('--failover')) return flag.endsWith(' off') ? 'High availability: off' : 'High availability';
+  return FLAG_TEXTS[flag.slice(2).replaceAll(/-([a-z])/g, (_, letter) => letter.toUpperCase())]?.[0];
+}
 
 /** The hint below its field. */
 export const hintOf = ({ name, help, form }: VmFlag): string =>

@@ -1,0 +1,89 @@
+/** Turns the sightings of hosts into events with their real times. */
+import { firstFew } from '../../base/first-few.ts';
+import { utcText } from '../../base/utc-text.ts';
+import { roughDuration } from '../../model/duration.ts';
+import type { Host } from '../../model/host/host.ts';
+import type { Sighting } from '../../model/host/witness.ts';
+import { FROZEN } from '../../model/vm/frozen.ts';
+import { aboutHost, aboutVm } from '../about.ts';
+import type { Entry } from '../kind.ts';
+import type { Transaction } from '../state/transaction.ts';
+import { isConfined } from '../user/guarded.ts';
+import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
+import type { HostCommand } from './commands.ts';
+
+/** The reason of the event with which an outage begins. */
+export const QUORUM_LOST = 'QuorumLost';
+/** Up to this many ms, a length is given in seconds. */
+const EXACT_MS = 600_000;
+
+type Outage = Extract<Sighting, { type: 'outage' }>;
+
+function lengthText(fromMs: number, untilMs: number): string {
+  const ms = Math.max(0, untilMs - fromMs);
+  return ms < EXACT_MS ? `${Math.round(ms / 1000)}s` : roughDuration(ms);
+}
+
+function spanText({ fromMs, untilMs }: Sighting, atLeast = ''): string {
+  return `for ${atLeast}${lengthText(fromMs, untilMs)}, from ${utcText(fromMs)} UTC`;
+}
+
+function recordOutage(tx: Transaction, { name: witness }: Host, cluster: string, outage: Outage): void {
+  const about = { kind: 'cluster', name: cluster } as const;
+  const absent = new Set<string>();
+  for (const { hostId, fromMs, untilMs } of outage.absences) {
+    const host = tx.state.host(hostId);
+    if (host === undefined) continue;
+    absent.add(host.name);
+    tx.event(aboutHost(host), 'HostAway', `${witness} has no connection to it`, 'info', fromMs);
+    if (untilMs !== undefined)
+      tx.event(
+        aboutHost(host),
+        'HostBack',
+        `${witness} reaches it after ${lengthText(fromMs, untilMs)}`,
+        'info',
+        untilMs,
+      );
+  }
+  const cause = absent.size === 0 ? '' : `: ${witness} did not reach ${firstFew([...absent], 4)}`;
+  const message = `it had no quorum ${spanText(outage, outage.isSinceStart ? 'at least ' : '')}${cause}`;
+  tx.event(about, QUORUM_LOST, message, outage.isPlanned ? 'info' : 'error', outage.fromMs);
+  tx.event(about, 'QuorumBack', 'it has a quorum again', 'info', outage.untilMs);
+}
+
+function recordFreeze(tx: Transaction, host: Host, freeze: Extract<Sighting, { type: 'freeze' }>): void {
+  const { name, uid, fromMs, untilMs, isThawed } = freeze;
+  const vm = tx.state.vm(name);
+  // A confined host speaks only for its own VMs.
+  const isAboutVm = vm?.uid === uid && (vm.assignment?.hostId === host.id || !isConfined(tx.state, host.id));
+  const about = isAboutVm ? aboutVm(name) : aboutHost(host);
+  const who = isAboutVm ? 'it' : `VM ${name}`;
+  const message = `${who} was frozen ${spanText(freeze)}, because ${host.name} had no lease`;
+  tx.event(about, FROZEN, isThawed ? message : `${message}, and did not resume there`, 'warning', fromMs);
+  if (isThawed) tx.event(about, 'Thawed', `${who} resumes after ${lengthText(fromMs, untilMs)}`, 'info', untilMs);
+}
+
+/** Applies `hostWitnessed`. Each sighting counts once, and each outage once for all hosts. */
+export function applyHostWitnessed(
+  tx: Transaction,
+  { hostId, after, sightings }: HostCommand<'hostWitnessed'>,
+  { cluster, term }: Entry,
+): Verdict {
+  const host = tx.state.host(hostId);
+  if (host === undefined) return notFound('host', String(hostId), 'it is no member');
+  const knownCount = host.witnessed?.bootId === after.bootId ? host.witnessed.count : 0;
+  const fresh = sightings.slice(Math.max(0, knownCount - after.count));
+  if (fresh.length === 0) return unchanged();
+  tx.put({ ...host, witnessed: { bootId: after.bootId, count: after.count + sightings.length } });
+  for (const sighting of fresh) {
+    if (sighting.type === 'freeze') recordFreeze(tx, host, sighting);
+    else if (isConfined(tx.state, hostId))
+      tx.event(aboutHost(host), 'NoLeader', `it knew no leader ${spanText(sighting)}`, 'info', sighting.fromMs);
+    // A leader that has lost its quorum steps down, so the end of an outage has a later term.
+    else if (sighting.term < term && sighting.term >= (cluster.outageTerm ?? 0)) {
+      tx.put({ ...cluster, outageTerm: term });
+      recordOutage(tx, host, cluster.name, sighting);
+    }
+  }
+  return done();
+}

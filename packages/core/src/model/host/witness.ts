@@ -1,0 +1,39 @@
+/** What a host reports afterwards, because the log could not learn of it at the time. */
+import { z } from 'zod';
+import { vmNameSchema } from '../vm/vm-name.ts';
+
+/** Maximum number of sightings in one report, and of absences in one outage. */
+export const SIGHTINGS_MAX = 64;
+
+/** Times of the reporting host's wall clock. */
+const span = { fromMs: z.int().min(0), untilMs: z.int().min(0) };
+
+export const sightingSchema = z.discriminatedUnion('type', [
+  /** The host knew no leader with a quorum, and no leader has missed the host meanwhile. */
+  z.strictObject({
+    type: z.literal('outage'),
+    ...span,
+    /** The last term in which it had a quorum. */
+    term: z.int().min(0),
+    /** Its n3xd was started during the outage, which so may have begun earlier. */
+    isSinceStart: z.boolean(),
+    /** A voter had announced a shutdown or a restart. */
+    isPlanned: z.boolean(),
+    /** The times without a connection to another host. One without an end has outlasted the outage. */
+    absences: z
+      .array(z.strictObject({ hostId: z.int().min(1), fromMs: span.fromMs, untilMs: span.untilMs.optional() }))
+      .max(SIGHTINGS_MAX),
+  }),
+  /** The fencing watchdog froze a VM. Without `isThawed`, its process ended that way. */
+  z.strictObject({
+    type: z.literal('freeze'),
+    ...span,
+    name: vmNameSchema,
+    uid: z.string().max(64),
+    isThawed: z.boolean(),
+  }),
+]);
+export type Sighting = z.infer<typeof sightingSchema>;
+
+/** How many sightings of one run of a daemon the log has. */
+export const witnessedSchema = z.strictObject({ bootId: z.string().min(1).max(64), count: z.int().min(0) });

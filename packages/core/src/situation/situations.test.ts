@@ -1,0 +1,70 @@
+import t from 'tap';
+import { DataCluster } from '../machine/snapshot/test-cluster.ts';
+import type { VmSpecInput } from '../model/vm/vm.ts';
+import { explainPlacement } from '../scheduler/explain.ts';
+import { type Standpoint, situationOfVm, situationsOf } from './situations.ts';
+
+/** `db` is on n1, and n2 answers. */
+function scene(spec: Partial<VmSpecInput>) {
+  const lab = new DataCluster({ failover: 'restart', ...spec });
+  const standpoint = (more: Partial<Standpoint> = {}) => ({ name: 'n2', leaderId: 2, wallMs: lab.wallMs, ...more });
+  return {
+    lab,
+    ofDb: () => situationOfVm(lab.state, lab.db, standpoint()),
+    all: (more?: Partial<Standpoint>, sees = (_kind: string) => true) =>
+      situationsOf(lab.state, standpoint(more), sees),
+  };
+}
+
+t.test('a failover has one host and one time from the loss of the host on', async (t) => {
+  const { lab, ofDb, all } = scene({ maxLossSeconds: 3_600 });
+  lab.settle();
+  t.same(all(), []);
+  const host = lab.state.host(lab.db.replication?.hostIds[0])?.name;
+  lab.reach(1, false);
+  t.has(ofDb(), { fact: 'n1 is down', next: { host, inMs: 122_310 } });
+  t.same(ofDb()?.actions, [], 'it may still run');
+  lab.lose();
+  t.has(ofDb(), { next: { message: `db starts on ${host}`, inMs: 120_000 }, actions: [{ name: 'failover' }] });
+  t.same(
+    all({}, (kind) => kind === 'vm').map(({ name }) => name),
+    ['db'],
+  );
+  const { choice, hosts } = explainPlacement(lab.state, lab.db);
+  t.same([choice, hosts.find((one) => one.host === host)?.rules], [host, []]);
+});
+
+t.test('a VM that waits says why, once for all its disks', async (t) => {
+  const { lab, ofDb } = scene({});
+  lab.lose();
+  t.has(ofDb(), { next: { message: 'db waits for n1' }, detail: 'No other host has its data.' });
+  t.same(explainPlacement(lab.state, lab.db).hosts[1]?.rules, [
+    { rule: 'data', text: 'does not have its volumes, which are on n1', remedy: 'bring n1 back' },
+  ]);
+});
+
+t.test('a replica that is too old needs consent', async (t) => {
+  const { lab, ofDb } = scene({ maxLossSeconds: 60 });
+  lab.settle();
+  lab.reach(1, false);
+  lab.settle(600);
+  t.has(ofDb(), { next: { message: 'db waits for n1' } });
+  lab.lose();
+  t.has(ofDb(), { detail: 'Its replica is older than the loss that it allows.', actions: [{ name: 'acceptLoss' }] });
+});
+
+t.test('without a leader, nothing is promised', async (t) => {
+  const { lab, all } = scene({ maxLossSeconds: 3_600 });
+  for (const id of [1, 3]) lab.reach(id, false);
+  t.same(
+    all({ leaderId: 0 }).map(({ fact, next }) => [fact, next?.message]),
+    [
+      ['No quorum: n2 reaches 1 of 3 voters', 'Nothing can change until 1 of n1, n3 is back'],
+      ['n1 does not answer n2', undefined],
+      ['n3 does not answer n2', undefined],
+      ['n1 does not answer n2', 'db cannot fail over without a quorum'],
+    ],
+  );
+  t.has(all({ takenOut: true })[0], { code: 'TakenOut' });
+  t.has(all({ overloaded: true })[0], { fact: 'n2 is overloaded' });
+});
