@@ -1,7 +1,6 @@
 /** The situations of the cluster and of its hosts. */
 import type { LocalStatus } from '../api/schemas.ts';
 import type { Remedy, Situation } from '../api/situation-schemas.ts';
-import { firstFew } from '../base/first-few.ts';
 import { NONE } from '../base/none.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Host } from '../model/host/host.ts';
@@ -65,11 +64,13 @@ function withoutQuorum(state: ClusterState, { name, runsAlone, quorumLostAtMs }:
   const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter' || membership === 'leaving');
   const away = voters.filter(({ reachable }) => !reachable).map((host) => host.name);
   const lacking = Math.floor(voters.length / 2) + 1 - (voters.length - away.length);
-  const awaited = lacking < away.length ? `${lacking} of ${firstFew(away, 4)}` : firstFew(away, 4);
+  const some = lacking === 1 ? away.join(' or ') : `${lacking} of ${away.join(', ')}`;
+  const awaited = lacking < away.length ? some : away.join(' and ');
   const self = state.hostByName(name);
   const isFreezing = runsAlone !== true && [...state.vmsOnHost(self?.id ?? NONE)].some(({ spec }) => isFenced(spec));
   const isAlone = [...state.hosts()].every((host) => host === self || !host.reachable);
-  const alone = runsAlone ? `${name} runs its VMs alone, until it has a quorum or n3xd restarts. ` : '';
+  const cutOff = away.length > 1 ? `If only ${name} is cut off, the others go on, and its VMs fail over. ` : '';
+  const alone = runsAlone ? `${name} runs its VMs alone, until it has a quorum or n3xd restarts. ` : cutOff;
   const electing = { message: 'Nothing can change until the voters have elected a leader' };
   return {
     code: 'NoQuorum',
@@ -77,7 +78,7 @@ function withoutQuorum(state: ClusterState, { name, runsAlone, quorumLostAtMs }:
     ...(quorumLostAtMs !== undefined && { sinceMs: quorumLostAtMs }),
     next:
       lacking > 0 ? { message: `Nothing can change until ${awaited} ${lacking === 1 ? 'is' : 'are'} back` } : electing,
-    ...(lacking > 0 && { detail: `${alone}For voters that are lost forever, there is \`n3xd recover\`.` }),
+    ...(lacking > 0 && { detail: `${alone}If they are lost forever, use \`n3xd recover\`.` }),
     actions: isFreezing && isAlone ? [{ name: 'runAlone', target: name } as const] : [],
   };
 }

@@ -59,7 +59,7 @@ t.test('without a leader, nothing is promised', async (t) => {
   t.same(
     all({ leaderId: 0 }).map(({ fact, next }) => [fact, next?.message]),
     [
-      ['No quorum: n2 reaches 1 of 3 voters', 'Nothing can change until 1 of n1, n3 is back'],
+      ['No quorum: n2 reaches 1 of 3 voters', 'Nothing can change until n1 or n3 is back'],
       ['n1 does not answer n2', undefined],
       ['n3 does not answer n2', undefined],
       ['n1 does not answer n2', 'db cannot fail over without a quorum'],

@@ -84,10 +84,11 @@ function whyWaits(state: ClusterState, vm: Vm, host: Host, wallMs: number): stri
 
 function afterLoss(state: ClusterState, vm: Vm, host: Host, { leaderId, wallMs }: Standpoint, start?: Start): Course {
   const { name, power } = vm;
-  if (leaderId === NONE) return { next: { message: `${name} cannot fail over without a quorum` }, actions: [] };
   if (start !== undefined) return starts(state, vm, start, wallMs);
-  const actions = dataRemedies(state, vm, wallMs);
+  const actions = leaderId === NONE ? [] : dataRemedies(state, vm, wallMs);
   if (power === 'stopped') return { next: { message: `${name} is stopped, and stays there` }, actions };
+  if (leaderId === NONE && isFenced(vm.spec))
+    return { next: { message: `${name} cannot fail over without a quorum` }, actions };
   return { next: { message: `${name} waits for ${host.name}` }, detail: whyWaits(state, vm, host, wallMs), actions };
 }
 
