@@ -58,12 +58,14 @@ export function whatifText(
   nowMs: number,
   wide: boolean,
 ): string {
-  const runsNote = (runs: number) => (runs === answer.runs ? '' : ` (${runs} of ${answer.runs} runs)`);
+  const runsNote = (runs: number) => (runs === answer.runs || runs === 0 ? '' : ` (${runs} of ${answer.runs} runs)`);
   const reasonLines = (vms: readonly VmAnswer[]) =>
     vms.flatMap((vm) => [`${vm.name} ${vm.message}${runsNote(vm.runs)}`, `  remedy: ${vm.remedy}`]);
   // Formats the VMs that have one of the outcomes.
-  const linesFor = (toLines: typeof tableLines, ...outcomes: VmAnswer['outcome'][]): string[] => {
-    const vms = answer.vms.filter(({ outcome }) => outcomes.includes(outcome));
+  const linesFor = (toLines: typeof tableLines, ...outcomes: (VmAnswer['outcome'] | 'rests')[]): string[] => {
+    const vms = answer.vms.filter(({ outcome, isStopped }) =>
+      outcomes.includes(isStopped && outcome === 'moves' ? 'rests' : outcome),
+    );
     return wide || vms.length <= SHOWN_VMS_MAX
       ? toLines(vms)
       : [...toLines(vms.slice(0, SHOWN_VMS_MAX)), 'and more: see -o wide'];
@@ -78,6 +80,11 @@ export function whatifText(
     section('Down', linesFor(reasonLines, 'down')),
     section('Cannot leave', linesFor(reasonLines, 'stays')),
     section('Running again', linesFor(tableLines, 'moves', 'restarts')),
+    section('Can start elsewhere', linesFor(tableLines, 'rests')),
+    section(
+      'Kept volumes that stay',
+      (answer.volumes ?? []).map(({ uid, name, formerVm }) => `${uid} ${formerVm}/${name}`),
+    ),
     section('Not ready', [buildsWarning(answer.vms) ?? []].flat()),
     section('Tight afterwards', answer.tight),
     section('Assumed', answer.assumed),

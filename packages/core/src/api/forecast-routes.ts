@@ -32,9 +32,14 @@ export const vmFateSchema = z.object({
   runner: z.enum(['ready', 'copies', 'builds']).optional(),
   /** Set when it moves without a restart. */
   isLive: z.literal(true).optional(),
+  /** Set if it does not run before the event either. `moves` then means that it can start elsewhere, and `down` that it cannot. */
+  isStopped: z.literal(true).optional(),
 });
 /** What would become of a VM. */
 export type VmFate = z.infer<typeof vmFateSchema>;
+
+/** A volume without a VM. */
+export const keptVolumeSchema = z.object({ uid: z.string(), name: z.string(), formerVm: z.string() });
 
 const resourcesSchema = z.object({ vcpu: z.int(), memoryMib: z.int() });
 
@@ -48,7 +53,7 @@ const hostCoverageSchema = z.object({
   verdict: z.enum(['quorum', 'uncovered', 'bound', 'covered']),
   /** The verdict in one sentence. */
   summary: z.string(),
-  /** Affected VMs. `total` is the sum of the others. */
+  /** Affected VMs, including stopped ones. `total` is the sum of the others. */
   counts: z.object({ total: z.int(), moves: z.int(), bound: z.int(), noRoom: z.int(), noQuorum: z.int() }),
 });
 /** A summary of the forecast for one host. */
@@ -62,10 +67,18 @@ export const FORECAST_VMS_MAX = 1_000;
 
 const hostForecastSchema = hostCoverageSchema.extend({
   event: hostEventSchema,
-  /** The quorum afterwards. `holds` says whether the cluster still has one. */
-  quorum: z.object({ holds: z.boolean(), voters: z.int(), needed: z.int(), reachable: z.int() }),
+  /** The quorum afterwards. `holds` says whether the cluster still has one. With `isLost`, it has none now, and the numbers are those of now. */
+  quorum: z.object({
+    holds: z.boolean(),
+    isLost: z.literal(true).optional(),
+    voters: z.int(),
+    needed: z.int(),
+    reachable: z.int(),
+  }),
   /** VMs that do not move come first. At most 1,000. */
   vms: z.array(vmFateSchema),
+  /** The volumes without a VM whose data is only on the host. No drain or failover moves them. At most 1,000. */
+  volumes: z.array(keptVolumeSchema),
   /** The hosts that take VMs, as they are afterwards. */
   hosts: z.array(z.object({ name: z.string(), used: resourcesSchema, capacity: resourcesSchema })),
   /** The shortages that would remain afterwards, one sentence each. */

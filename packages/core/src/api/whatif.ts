@@ -8,7 +8,7 @@ import { nameSchema } from '../model/names.ts';
 import { maxUnavailableSchema, onFailureSchema } from '../model/set/vm-set.ts';
 import { vmSpecSchema } from '../model/vm/vm.ts';
 import { vmNameSchema } from '../model/vm/vm-name.ts';
-import { vmFateSchema } from './forecast-routes.ts';
+import { keptVolumeSchema, vmFateSchema } from './forecast-routes.ts';
 import { rolloutCreateRequestSchema } from './rollout-routes.ts';
 
 const shapedHostSchema = z.strictObject({ host: nameSchema, profile: nameSchema });
@@ -85,6 +85,8 @@ const answerSchema = z.object({
   endings: z.array(z.object({ text: z.string(), runs: z.int() })),
   /** VMs that do not run again come first. At most 1,000. */
   vms: z.array(vmAnswerSchema),
+  /** For a host that dies or drains: the volumes without a VM that stay on it. */
+  volumes: z.array(keptVolumeSchema).optional(),
   /** The shortages that would remain afterwards, one sentence each. */
   tight: z.array(z.string()),
   /** The assumptions of the answer, one sentence each. */

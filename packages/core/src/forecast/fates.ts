@@ -4,6 +4,7 @@
  */
 
 import type { VmFate } from '../api/forecast-routes.ts';
+import { atItsData } from '../machine/move/parked.ts';
 import { findProject } from '../machine/project/find.ts';
 import { spareBlocker } from '../machine/set/spare.ts';
 import { chooseFailover } from '../machine/snapshot/failover.ts';
@@ -157,6 +158,47 @@ export function fateOf(state: ClusterState, vm: Vm, from: string, preemptedFor?:
   if (state.hostByName(from)?.reachable !== false) return { ...movedFate, message: '', ...(isLive && { isLive }) };
   const message = vmVolumes(vm).length > 0 ? dataAfterLoss(vm) : '';
   return { ...movedFate, message, runner: runnerAfterLoss(state, vm, host) };
+}
+
+/** Where a VM without a host could start, and with which data. Undefined if it could not. */
+function startAfterLoss(state: ClusterState, vm: Vm, atMs: number): Pick<VmFate, 'to' | 'message'> | undefined {
+  if (vm.assignment !== null) return undefined;
+  const alive = [...state.hosts()].filter(({ reachable }) => reachable);
+  if (explainUnplaceable(vm, alive, state.indexes) === undefined)
+    return { to: null, message: vmVolumes(vm).length > 0 ? `at its next start ${dataAfterLoss(vm)}` : '' };
+  const choice = vm.spec.maxLossSeconds === undefined ? undefined : chooseFailover(state, vm, atMs);
+  return choice?.ok ? { to: choice.host.name, message: 'can continue from its replica' } : undefined;
+}
+
+/**
+ * The fate of a VM that did not run on `from`, but was assigned to it or had its data there. Undefined if the event takes
+ * nothing from it. `state` and `vm` are from after the event. `isHeld` says that a drain still waits for the VM.
+ */
+export function fateAtRest(state: ClusterState, vm: Vm, from: Host, atMs: number, isHeld: boolean): VmFate | undefined {
+  const is = vm.power === 'stopped' ? 'is stopped' : 'waits to start';
+  const atRest = (fate: VmFate): VmFate => ({
+    ...fate,
+    message: fate.message ? `${is}, and ${fate.message}` : is,
+    isStopped: true,
+  });
+  const moves = { name: vm.name, from: from.name, outcome: 'moves', reason: '', remedy: '' } as const;
+  const host = state.host(atItsData(state, vm).assignment?.hostId);
+  if (host?.reachable === true) {
+    if (host.id === from.id) return isHeld ? atRest(fateOf(state, atItsData(state, vm), from.name)) : undefined;
+    return atRest({ ...moves, to: host.name, message: '' });
+  }
+  if (
+    vm.assignment === null &&
+    vmVolumes(vm).length === 0 &&
+    needsNoHostData(vm) &&
+    vm.spec.placement.host === undefined
+  )
+    return undefined;
+  const start = isHeld ? undefined : startAfterLoss(state, vm, atMs);
+  if (start !== undefined) return atRest({ ...moves, ...start });
+  const why = whyReplicaUnused(state, vm, from.name) ?? whyBound(vm, from.name);
+  // It needs no capacity, so it is never short of that.
+  return atRest({ ...moves, ...why, to: null, outcome: 'down', ...(why.reason === 'NoRoom' && { reason: 'HasData' }) });
 }
 
 /** The fate of a VM on `from` that stops when the quorum is lost. */

@@ -126,8 +126,31 @@ t.test('the coverage has the same forecasts from one copy, and counts only what 
   t.same(coverageView(all, BASIS, (vm) => vm === 'big').uncovered, ['n2']);
 });
 
-t.test('a stopped VM counts only when it blocks a drain', async (t) => {
-  const cluster = clusterWith(3, [['pin', 2, { placement: { host: 'n2' } }]]);
-  cluster.apply({ type: 'vmSetPower', name: 'pin', power: 'stopped' });
-  t.same([fates(ask(cluster, 'n2')), fates(ask(cluster, 'n2', 'drains'))], [[], ['pin stays Pinned']]);
+t.test('a stopped VM counts if the event takes something from it', async (t) => {
+  const cluster = clusterWith(3, [
+    ['db', 2, DATA],
+    ['free', 2],
+    ['pin', 2, { placement: { host: 'n2' } }],
+  ]);
+  for (const name of ['db', 'free', 'pin']) cluster.apply({ type: 'vmSetPower', name, power: 'stopped' });
+  t.same(fates(ask(cluster, 'n2')), ['db down HasData', 'pin down Pinned']);
+  t.equal(ask(cluster, 'n2').summary, 'the cluster goes on; no VM runs on n2; 0 of 2 stopped VMs could still start');
+  t.same(fates(ask(cluster, 'n2', 'drains')), ['pin stays Pinned', 'db n1', 'free n3']);
+  cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false });
+  t.match(ask(cluster, 'n2', 'drains'), { verdict: /^bound$/, summary: 'the drain gets stuck until n2 is back' });
+});
+
+t.test('a stopped VM with a mirror could still start', async (t) => {
+  const lab = new MirrorLab(undefined, 'drbd');
+  lab.running({ failover: 'restart' });
+  lab.apply({ type: 'vmSetPower', name: 'db', power: 'stopped' });
+  t.match(ask(lab, 'n1'), { verdict: /^covered$/, summary: '1 of 1 stopped VM could still start' });
+});
+
+t.test('a quorum that is lost already is no forecast', async (t) => {
+  const cluster = clusterWith(3, [['web', 1]]);
+  for (const hostId of [2, 3]) cluster.apply({ type: 'hostReachable', hostId, reachable: false });
+  const all = runToEnd(forecastDeaths(snapshotOf(cluster.state, SAMPLE_START_MS)));
+  for (const { summary } of [ask(cluster, 'n1'), ask(cluster, 'n1', 'drains'), coverageView(all, BASIS)])
+    t.match(summary, /^the cluster has no quorum now, with 1 of 3 voters reachable/);
 });

@@ -1,17 +1,22 @@
 /** Forecasts what would happen if a host died or were drained now, by simulating the event on a copy of the state. */
+
 import type { HostEvent, HostForecast, VmFate } from '../api/forecast-routes.ts';
 import type { Steps } from '../base/steps.ts';
 import { offlineNote } from '../machine/move/obstacles.ts';
+import { isParked, vmsToDrain } from '../machine/move/parked.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { isDraining } from '../model/host/drain.ts';
 import { type Host, hostCapacity } from '../model/host/host.ts';
 import { isFenced, type Vm } from '../model/vm/vm.ts';
-import { fateOf, fateWithoutQuorum } from './fates.ts';
+import { needsNoHostData } from '../model/volume/vm-data.ts';
+import { fateAtRest, fateOf, fateWithoutQuorum } from './fates.ts';
 import { Play } from './play.ts';
 import { Sandbox, type StateSnapshot } from './sandbox.ts';
 
 /** A forecast with the VMs of all projects. `views.ts` makes answers from it. */
-export type Forecast = Pick<HostForecast, 'host' | 'event' | 'quorum' | 'vms' | 'hosts' | 'tight'>;
+export type Forecast = Pick<HostForecast, 'host' | 'event' | 'quorum' | 'vms' | 'volumes' | 'hosts' | 'tight'> & {
+  /** Set if the host is unreachable before the event. */
+  readonly isDown?: true;
+};
 
 /** A host counts as tight (nearly full) from this fraction of its processors or its memory. */
 const TIGHT_FRACTION = 0.9;
@@ -19,12 +24,6 @@ const TIGHT_FRACTION = 0.9;
 /** Whether the VM is meant to run. */
 export function shouldRun(vm: Vm): boolean {
   return vm.power === 'running' && !vm.deleting;
-}
-
-/** Whether a forecast counts an affected VM. A stopped one counts only if it blocks a drain. */
-export function countsInForecast(after: ClusterState, vm: Vm): boolean {
-  const host = after.host(vm.assignment?.hostId);
-  return shouldRun(vm) || (!vm.deleting && host?.reachable === true && isDraining(host.drain));
 }
 
 function quorumWithout(state: ClusterState, dead: Host | undefined): Forecast['quorum'] {
@@ -90,32 +89,82 @@ function withColdNote(state: ClusterState, before: Vm, fate: VmFate): VmFate {
   return { ...fate, message: fate.message || offlineNote(state, before, state.hostByName(fate.to)) };
 }
 
+/** The volumes without a VM that only this host has. */
+function keptVolumesOn(state: ClusterState, { id }: Host): Forecast['volumes'] {
+  return [...state.table('volume').all()]
+    .filter(
+      ({ place, created, deleting, mirror }) => place?.hostId === id && created && !deleting && mirror === undefined,
+    )
+    .map(({ uid, name, formerVm }) => ({ uid, name, formerVm }));
+}
+
+/** Yields the fates of the VMs in `atRest`, which did not run on `host` before the event. */
+function* fatesAtRest(sandbox: Sandbox, atRest: readonly Vm[], host: Host, event: HostEvent): Steps<VmFate[]> {
+  const { state, atMs } = sandbox;
+  const left = event === 'drains' ? vmsToDrain(state, state.host(host.id) ?? host) : [];
+  const held = new Set(left.map(({ name }) => name));
+  const fates: VmFate[] = [];
+  for (const vm of atRest.flatMap(({ name }) => state.vm(name) ?? [])) {
+    const fate = fateAtRest(state, vm, host, atMs, held.has(vm.name));
+    if (fate !== undefined) fates.push(fate);
+    yield;
+  }
+  return fates;
+}
+
 /** Simulates the event in the sandbox, and collects the fates of the host's VMs and of the VMs that they preempt. */
 function* forecastIn(sandbox: Sandbox, host: Host, event: HostEvent): Steps<Forecast> {
   const { state } = sandbox;
   const dead = event === 'dies' ? host : undefined;
-  const quorum = quorumWithout(state, dead);
-  const about = { host: host.name, event, quorum };
-  if (!quorum.holds) return { ...about, vms: yield* fatesWithoutQuorum(state, dead), hosts: [], tight: [] };
-  const affected = new Set(state.vmsOnHost(host.id));
+  const present = quorumWithout(state, undefined);
+  const quorum = present.holds ? quorumWithout(state, dead) : { ...present, isLost: true as const };
+  const about = {
+    host: host.name,
+    event,
+    quorum,
+    volumes: keptVolumesOn(state, host),
+    ...(!host.reachable && { isDown: true as const }),
+  };
+  const byName = (a: Vm, b: Vm): number => (a.name < b.name ? -1 : 1);
+  const atRest = vmsToDrain(state, host)
+    .filter((vm) => !vm.deleting && (!shouldRun(vm) || isParked(state, vm)))
+    .sort(byName);
+  if (!quorum.holds) {
+    const vms = yield* fatesWithoutQuorum(state, dead);
+    if (dead === undefined) return { ...about, vms, hosts: [], tight: [] };
+    sandbox.apply({ type: 'hostReachable', hostId: dead.id, reachable: false });
+    const withData = atRest.filter((vm) => !needsNoHostData(vm));
+    // As for a drain that waits, no VM leaves the host.
+    return {
+      ...about,
+      vms: [...vms, ...(yield* fatesAtRest(sandbox, withData, host, 'drains'))],
+      hosts: [],
+      tight: [],
+    };
+  }
+  const affected = new Set([...state.vmsOnHost(host.id)].filter(shouldRun));
   const play = new Play(sandbox, host);
   // An unreachable host cannot be drained, so its drain is simulated as its death.
   yield* event === 'drains' && host.reachable ? play.drain() : play.death();
   if (play.preempted.size > 0) for (const vm of sandbox.changedVms()) if (play.preempted.has(vm.name)) affected.add(vm);
   yield;
   const vms: VmFate[] = [];
-  for (const before of [...affected].sort((a, b) => (a.name < b.name ? -1 : 1))) {
+  for (const before of [...affected].sort(byName)) {
     const { name, assignment } = before;
     const vm = state.vm(name);
     const from = state.host(assignment?.hostId);
-    if (vm && from && countsInForecast(state, vm)) {
+    if (vm && from && shouldRun(vm)) {
       const fate = fateOf(state, vm, from.name, play.preempted.get(name));
       vms.push(event === 'drains' ? withColdNote(state, before, fate) : fate);
     }
     // Yield after each VM that has not moved, because finding the reason may examine every host.
     if (vms.at(-1)?.outcome !== 'moves' || sandbox.isStep()) yield;
   }
-  return { ...about, vms, ...loadAfterwards(state, vms) };
+  return {
+    ...about,
+    vms: [...vms, ...(yield* fatesAtRest(sandbox, atRest, host, event))],
+    ...loadAfterwards(state, vms),
+  };
 }
 
 /** Computes the forecast for one host, from a copy of the state. */

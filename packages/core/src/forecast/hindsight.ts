@@ -65,11 +65,11 @@ interface ActualOutcome {
  */
 function actualOutcomeOf(
   state: ClusterState,
-  { name }: VmFate,
+  { name, isStopped }: VmFate,
   { host: lost, event }: Loss,
 ): ActualOutcome | undefined {
   const vm = state.vm(name);
-  if (vm === undefined || !shouldRun(vm)) return undefined;
+  if (vm === undefined || isStopped || !shouldRun(vm)) return undefined;
   const { status, assignment } = vm;
   const host = state.host(assignment?.hostId);
   if (host === undefined) {

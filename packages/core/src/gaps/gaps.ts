@@ -41,7 +41,7 @@ export function* gapsOf(
   const deaths = new Map<string, Death>();
   for (const { host, quorum, vms: fates } of forecasts) {
     // A forecast also has VMs of other hosts, which the death would stop.
-    for (const fate of fates) if (fate.from === host) deaths.set(fate.name, { quorum, fate });
+    for (const fate of fates) if (fate.from === host && !fate.isStopped) deaths.set(fate.name, { quorum, fate });
     yield;
   }
   const listed = vms.filter(({ deleting, isolated }) => !deleting && isolated !== true);

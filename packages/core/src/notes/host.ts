@@ -1,9 +1,12 @@
 /** Notes about evacuating or removing a host: what is lost with it, and which objects still refer to its name. */
+
 import { firstFew } from '../base/first-few.ts';
+import { isParked, vmsToDrain } from '../machine/move/parked.ts';
 import { dataHostId } from '../machine/snapshot/replicas.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
 import { labelPairs } from '../model/placement/placement.ts';
+import { isFenced } from '../model/vm/vm.ts';
 import { specOf } from './vm-change.ts';
 
 /** Maximum number of objects of one kind that a note names. */
@@ -25,6 +28,15 @@ export function evacuationNotes(state: ClusterState, name: string): Note[] {
   );
   const message = `these VMs no longer wait for ${name}, and lose their writes since their last replica if that is within --max-loss: ${namesOf(vms)}`;
   return vms.length === 0 ? [] : [{ code: 'EvacuationLosesWrites', message }];
+}
+
+/** Returns a note if the drain of an unreachable host has VMs that no failover takes away. */
+export function waitingDrainNotes(state: ClusterState, name: string): Note[] {
+  const host = state.hostByName(name);
+  if (host?.reachable !== false) return [];
+  const vms = vmsToDrain(state, host).filter((vm) => isParked(state, vm) || !isFenced(vm.spec));
+  const message = `${name} is unreachable, so these VMs stay until it is back or removed: ${namesOf(vms)}`;
+  return vms.length === 0 ? [] : [{ code: 'DrainWaits', message }];
 }
 
 /** Returns the notes for a host that leaves or is deleted. `state` is the state before the request. */

@@ -2,12 +2,15 @@
  * Answers a what-if question about a real cluster. It simulates the question with many seeds, each on a twin (a
  * simulated copy of the cluster), and summarises the runs.
  */
+
 import { FORECAST_VMS_MAX } from '@n3x/core/api/forecast-routes';
 import type { Question, Range, ShapedHost, VmAnswer, WhatifAnswer } from '@n3x/core/api/whatif';
+import { runToEnd } from '@n3x/core/base/steps';
 import { rangeText } from '@n3x/core/base/time-range';
-import { loadAfterwards } from '@n3x/core/forecast/forecast';
+import { forecastHost, loadAfterwards } from '@n3x/core/forecast/forecast';
+import { snapshotOf } from '@n3x/core/forecast/sandbox';
 import { runnerAfterLoss } from '@n3x/core/forecast/standby';
-import { ASSUMED, vmCountText } from '@n3x/core/forecast/views';
+import { ASSUMED, restText, vmCountText } from '@n3x/core/forecast/views';
 import { offlineNote } from '@n3x/core/machine/move/obstacles';
 import { volumesToCopy } from '@n3x/core/machine/volume/volumes';
 import { linkParamsOf, profileText } from '@n3x/core/model/host/link-profile';
@@ -145,6 +148,24 @@ function summaryOf(results: readonly RunSummary[], vms: readonly VmAnswer[]): st
   return `${ending}; ${runningAgain.length} of ${vmCountText(vms.length)} would ${verb} again${downRange === null ? '' : ` within ${rangeText(downRange)}`}${unknownNote}`;
 }
 
+/**
+ * What a host's death or drain does to its stopped VMs and kept volumes. They have no downtime to measure, so the
+ * scheduler answers.
+ */
+function atRest(
+  { state, atMs }: OriginalCluster,
+  question: Question,
+): Pick<WhatifAnswer, 'vms' | 'volumes' | 'summary'> {
+  const host = 'host' in question ? state.hostByName(question.host) : undefined;
+  if (host === undefined || (question.type !== 'dies' && question.type !== 'drains')) return { vms: [], summary: '' };
+  const forecast = runToEnd(forecastHost(snapshotOf(state, atMs), host, question.type));
+  const vms = forecast.vms
+    .filter(({ isStopped }) => isStopped)
+    .map(({ to, ...fate }) => ({ ...fate, runs: 0, hosts: to === null ? [] : [to], downMs: null, unknown: [] }));
+  const volumes = forecast.volumes.slice(0, FORECAST_VMS_MAX);
+  return { vms, volumes, summary: restText(question.type, vms, forecast.volumes.length) };
+}
+
 /** Lists what the simulation assumes, for the user to read with the answer. */
 function assumptions({ state }: OriginalCluster, question: Question, shapes: readonly ShapedHost[]): string[] {
   const assumed = [...ASSUMED, 'A build or boot takes from half to twice as long as in the events of that VM'];
@@ -208,10 +229,13 @@ export function answer(
       violations.push({ seed, rule: error.rule, message: error.message });
     }
   }
-  const vms = vmAnswers(original, question, results);
+  const running = vmAnswers(original, question, results);
+  const rest = atRest(original, question);
+  const vms = [...running, ...rest.vms].sort(byOutcome);
   const tight = tally(results.flatMap((result) => result.tight)).slice(0, TIGHT_MAX);
   return {
-    summary: summaryOf(results, vms),
+    ...rest,
+    summary: summaryOf(results, running) + rest.summary,
     ok: violations.length === 0 && results.every(({ ending }) => ending.ok) && vms.every(runsAgain),
     endings: tally(results.map(({ ending }) => ending.text)),
     vms: vms.slice(0, FORECAST_VMS_MAX),

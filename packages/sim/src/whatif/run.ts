@@ -7,7 +7,7 @@ import type { ShapedHost, VmAnswer } from '@n3x/core/api/whatif';
 import { N3xError } from '@n3x/core/base/errors';
 import { type Random, SeededRandom } from '@n3x/core/base/random';
 import { fateOf, fateWithoutQuorum } from '@n3x/core/forecast/fates';
-import { countsInForecast, shouldRun } from '@n3x/core/forecast/forecast';
+import { shouldRun } from '@n3x/core/forecast/forecast';
 import type { Command } from '@n3x/core/machine/command';
 import { automaticFailover } from '@n3x/core/machine/snapshot/failover';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -168,13 +168,13 @@ export class Run {
     return this.#vmsChangedMs;
   }
 
-  /** Returns the fate of every VM that the event affected. */
+  /** Returns the fate of every running VM that the event affected. */
   fates(): RunFate[] {
     const before = this.original.state;
     return [...this.#tracked].flatMap(([name, tracked]) => {
       const vm = this.#state.vm(name);
       const from = before.host(before.vm(name)?.assignment?.hostId)?.name;
-      if (vm === undefined || from === undefined || !countsInForecast(this.#state, vm)) return [];
+      if (vm === undefined || from === undefined || !shouldRun(vm)) return [];
       const fate = this.#fateOf(vm, from, tracked);
       const isLive = fate.outcome === 'moves' && tracked.wasPaused === true && tracked.wasInterrupted !== true;
       return { ...fate, downMs: tracked.downMs, isLive };

@@ -2,6 +2,7 @@
  * Tests forecasts against the simulator. A trial predicts the effects of a host's death, kills that host, and compares
  * the predictions with the processes on all machines.
  */
+import type { VmFate } from '@n3x/core/api/forecast-routes';
 import type { Range } from '@n3x/core/api/whatif';
 import { assert } from '@n3x/core/base/assert';
 import { SeededRandom } from '@n3x/core/base/random';
@@ -113,6 +114,9 @@ function missesOf(
   return misses;
 }
 
+/** Only the interruption of a running VM can be observed. */
+const wasRunning = ({ isStopped }: Pick<VmFate, 'isStopped'>): boolean => !isStopped;
+
 /** Whether a duration is within a range as users read it, in whole seconds. */
 export function isWithin([minMs, maxMs]: Range, ms: number): boolean {
   return ms >= Math.floor(minMs / 1000) * 1000 && ms <= (Math.floor(maxMs / 1000) + 1) * 1000;
@@ -154,13 +158,15 @@ export function trial(seed: number, runs: number, misread: Misreading = (object)
     seed,
     had: [...new Set([...cases, victim.id === leader.id ? 'Leader' : ''])].filter((word) => word !== ''),
     scheduler: missesOf(
-      new Map(schedulerForecast.vms.map(({ name, to }) => [name, to ?? undefined])),
+      new Map(schedulerForecast.vms.filter(wasRunning).map(({ name, to }) => [name, to ?? undefined])),
       observed,
       schedulerForecast.quorum.holds === hasQuorum,
     ),
     simulator: missesOf(
       new Map(
-        simulatorForecast.vms.map(({ name, outcome, hosts }) => [name, outcome === 'down' ? undefined : hosts[0]]),
+        simulatorForecast.vms
+          .filter(wasRunning)
+          .map(({ name, outcome, hosts }) => [name, outcome === 'down' ? undefined : hosts[0]]),
       ),
       observed,
       simulatorForecast.violations.length === 0 &&

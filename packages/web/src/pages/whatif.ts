@@ -29,7 +29,7 @@ const basisRemark = ({ index, atMs }: { index: number; atMs: number }) =>
     age(atMs, ' ago'),
     '.',
   );
-const bulletList = (all: readonly string[]) =>
+const bulletList = (all: readonly View[]) =>
   all.length > 0 &&
   h(
     'ul',
@@ -42,7 +42,7 @@ const bulletList = (all: readonly string[]) =>
  * sentence each.
  */
 function forecastView(forecast: HostForecast): View {
-  const { verdict, summary, vms, counts, hosts, tight, assumed } = forecast;
+  const { verdict, summary, vms, volumes, counts, hosts, tight, assumed } = forecast;
   const buildWarning = buildsWarning(vms);
   return [
     notice(VERDICT_TONES[verdict], sentence(summary)),
@@ -57,7 +57,11 @@ function forecastView(forecast: HostForecast): View {
         empty: empty('No VM is affected'),
         columns: [
           { head: 'VM', cell: (vm) => objectLink('vm', vm.name) },
-          { head: 'Outcome', cell: (vm) => badge(OUTCOME_TONES[vm.outcome], vm.outcome) },
+          {
+            head: 'Outcome',
+            cell: (vm) =>
+              badge(OUTCOME_TONES[vm.outcome], vm.isStopped && vm.outcome === 'down' ? 'cannot start' : vm.outcome),
+          },
           { head: 'To', cell: (vm) => objectLink('host', vm.to) },
           { head: 'Runner', cell: runnerText },
           {
@@ -68,6 +72,12 @@ function forecastView(forecast: HostForecast): View {
         ],
       }),
     ),
+    volumes.length > 0 &&
+      card(
+        'Kept volumes that stay',
+        null,
+        bulletList(volumes.map(({ uid, name, formerVm }) => link(`/volumes?q=${uid}`, `${name} of ${formerVm}`))),
+      ),
     hosts.length + tight.length > 0 &&
       card(
         'Afterwards',
@@ -91,7 +101,11 @@ function forecastView(forecast: HostForecast): View {
 function OneHost({ name }: { name: string }): View {
   const [eventParameter, setEvent] = useParameter('event');
   const event = eventParameter === 'drains' ? eventParameter : 'dies';
-  const reading = useRead('getHostForecast', { params: { name }, query: { ...LOCAL, event } }, ['host', 'vm']);
+  const reading = useRead('getHostForecast', { params: { name }, query: { ...LOCAL, event } }, [
+    'host',
+    'vm',
+    'volume',
+  ]);
   const state = choice(
     'Event',
     [
@@ -130,7 +144,7 @@ function AllHosts(): View {
               sort: (one) => Object.keys(VERDICT_TONES).indexOf(one.verdict),
             },
             {
-              head: 'VMs that run again',
+              head: 'VMs that can run again',
               cell: ({ counts }) => meter(counts.moves, counts.total, formatNumber, 'good'),
             },
             { head: 'Forecast', classes: 'prose', cell: (one) => one.summary },

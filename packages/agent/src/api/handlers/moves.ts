@@ -13,7 +13,7 @@ import { DRAIN_PARALLEL, DRAIN_PARALLEL_MAX } from '@n3x/core/model/host/drain';
 import { moveTargetId } from '@n3x/core/model/move/move';
 import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm/vm';
-import { evacuationNotes } from '@n3x/core/notes/host';
+import { evacuationNotes, waitingDrainNotes } from '@n3x/core/notes/host';
 import { relocationNotes } from '@n3x/core/notes/successors';
 import { whyHeld } from '@n3x/core/scheduler/held';
 import { planRebalance as planMoves } from '@n3x/core/scheduler/rebalance';
@@ -26,7 +26,7 @@ import { knownHost, knownVm, unknownObject } from '../calls/unknown-object.ts';
 /** `POST /v1/hosts/:name/drain` */
 async function drainHost(call: Call<'drainHost'>): Promise<RouteResult<'drainHost'>> {
   const { mode, parallel, deadlineSeconds, hostIsOff } = call.body;
-  const notes = mode === 'evacuate' ? evacuationNotes(call.stateNow(), call.params.name) : [];
+  const notes = (mode === 'evacuate' ? evacuationNotes : waitingDrainNotes)(call.stateNow(), call.params.name);
   const answer = await call.change({
     type: 'hostDrain',
     name: call.params.name,

@@ -33,6 +33,7 @@ t.test('without the simulator the scheduler answers, and a note says why', async
     counts: { total: 0, moves: 0, bound: 0, noRoom: 0, noQuorum: 0 },
     quorum: { holds: true, voters: 3, needed: 2, reachable: 2 },
     vms: [],
+    volumes: [],
     hosts: [],
     tight: [],
     assumed: [],

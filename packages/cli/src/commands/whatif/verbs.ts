@@ -63,7 +63,7 @@ async function checkHost(context: Context, name: string): Promise<void> {
  * simulation can fill stay empty.
  */
 async function fromScheduler(context: Context, name: string, event: HostEvent): Promise<WhatifAnswer> {
-  const { summary, verdict, vms, tight, assumed, index, atMs } = await context.call('getHostForecast', {
+  const { summary, verdict, vms, volumes, tight, assumed, index, atMs } = await context.call('getHostForecast', {
     params: { name },
     query: { ...context.consistency, event },
   });
@@ -78,6 +78,7 @@ async function fromScheduler(context: Context, name: string, event: HostEvent): 
       downMs: null,
       unknown: [],
     })),
+    volumes,
     tight,
     assumed,
     method: 'scheduler',
