@@ -7,9 +7,9 @@ import { replicaPlan } from '../machine/snapshot/replicas.ts';
 import { poolProblem, replicaPoolProblem } from '../machine/snapshot/request.ts';
 import { userAndScheduledSnapshots } from '../machine/snapshot/standing.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { machineVolumesBeside } from '../machine/volume/pool-move.ts';
 import { volumeSpecs } from '../machine/volume/volumes.ts';
 import type { Note } from '../model/note.ts';
-import { isMachineVolume } from '../model/vm/boot-limits.ts';
 import { type Vm, type VmSpec, vmVolumes } from '../model/vm/vm.ts';
 import { isPoolInMemory, isThinPool, poolNames } from '../model/volume/pool.ts';
 import { DEFAULT_POOL, lineOf, type VmVolume } from '../model/volume/volume.ts';
@@ -67,14 +67,9 @@ function* vmNotes(state: ClusterState, vm: Vm, volume: VmVolume, pool: string): 
     const message = `backups of ${name} wait for the end of the move, and the next one reads all of ${volume.name}`;
     yield { code: 'BackupsWait', message };
   }
-  const machineVolumesInPool = vmVolumes(vm).filter(
-    (one) => one !== volume && isMachineVolume(one) && one.pool === volume.pool,
-  );
-  for (const one of isMachineVolume(volume)
-    ? []
-    : machineVolumesInPool.filter(({ poolMove }) => poolMove === undefined)) {
-    const message = `${one.name} stays in the pool ${one.pool}: \`n3xctl volume move ${one.uid} --pool ${pool}\` moves it too`;
-    yield { code: 'PoolLeftBehind', message };
+  for (const { volume: one, along } of machineVolumesBeside(state, { volume, vm }, pool)) {
+    const stays = `${one.name} stays in the pool ${one.pool}: \`n3xctl volume move ${one.uid} --pool ${pool}\` moves it too`;
+    yield along ? { code: 'MovesAlong', message: `${one.name} moves too` } : { code: 'PoolLeftBehind', message: stays };
   }
   const volumeHost = state.host(volume.place?.hostId);
   if (

@@ -2,8 +2,10 @@
  * `volume move` moves a volume to another pool or host. `volume replace-peer` moves the second image of a mirror to
  * another host.
  */
+
 import type { RouteResult } from '@n3x/core/api/routes';
 import { ERROR_CODES } from '@n3x/core/base/errors';
+import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
@@ -60,6 +62,12 @@ export async function move(context: Context, [ref = '']: readonly string[], flag
     return await show(context, answer, ref, changed ? `moves to ${to}` : 'unchanged');
   }
   const moved = await waitForVolumeMove(context, volume, deadlines.whole);
+  if (answer.noteCodes?.includes('MovesAlong')) {
+    const { items } = await context.call('listVolumes', { query: {} });
+    for (const one of items)
+      if (one.vm === moved.vm && one.poolMove && isMachineVolume(one))
+        await waitForVolumeMove(context, one, deadlines.whole);
+  }
   await show(context, { ...answer, volume: moved }, ref, `moved to ${to}`);
 }
 

@@ -9,7 +9,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Host } from '../../model/host/host.ts';
 import { poolEngine } from '../../model/mirror/mirror.ts';
-import { TPM_VOLUME } from '../../model/vm/boot-limits.ts';
+import { isMachineVolume, TPM_VOLUME } from '../../model/vm/boot-limits.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { commandsText } from '../../model/vm/ways-around.ts';
 import { cannotReplicateLive, namedHypervisor, poolAbilities, poolNames } from '../../model/volume/pool.ts';
@@ -131,6 +131,23 @@ function targetProblem(state: ClusterState, { volume, vm }: OwnedVolume, host: H
   return spaceProblem === undefined ? vm && replicaProblem(state, vm, host, needed) : `${host.name} ${spaceProblem}`;
 }
 
+/**
+ * The volumes for UEFI variables and the TPM that are in the pool of a disk. Those that can move now go `along` if that
+ * is the VM's first disk, or its last one in that pool.
+ */
+export function machineVolumesBeside(state: ClusterState, { volume, vm }: OwnedVolume, pool: string) {
+  const host = state.host(volume.place?.hostId);
+  if (vm === undefined || host === undefined || isMachineVolume(volume)) return [];
+  const others = vmVolumes(vm).filter((one) => one.uid !== volume.uid && one.pool === volume.pool && !one.poolMove);
+  const isFirst = vmVolumes(vm).find((one) => !isMachineVolume(one))?.uid === volume.uid;
+  const leads = inForce(state, 9) && (isFirst || others.every(isMachineVolume));
+  return others.filter(isMachineVolume).map((one) => {
+    const owned = { volume: one, vm };
+    const problem = targetProblem(state, owned, host, pool) ?? volumeProblem(state, owned, host);
+    return { volume: one, along: leads && one.created && problem === undefined };
+  });
+}
+
 /** Applies `volumePoolMove`: starts to move a volume to another pool. */
 export function applyVolumePoolMove(tx: Transaction, { uid, pool }: VolumeCommand<'volumePoolMove'>): Verdict {
   const { state } = tx;
@@ -150,8 +167,11 @@ export function applyVolumePoolMove(tx: Transaction, { uid, pool }: VolumeComman
   if (host === undefined) return refuse(`its host ${place?.host} has left the cluster`);
   const problem = targetProblem(state, found, host, pool) ?? volumeProblem(state, found, host);
   if (problem !== undefined) return refuse(problem);
+  const companions = machineVolumesBeside(state, found, pool).filter(({ along }) => along);
   storeVolume(tx, found, { poolMove: { index: tx.index, pool, step: 'copy' } });
   addVolumeEvent(tx, volume, 'Moving', `is copied from the pool ${volume.pool} to ${pool} on ${host.name}`);
+  // One that no longer fits beside the disk is refused, and stays.
+  for (const one of companions) applyVolumePoolMove(tx, { type: 'volumePoolMove', uid: one.volume.uid, pool });
   return done();
 }
 

@@ -112,7 +112,8 @@ export class LivePoolCopy {
     this.#copy = copy;
     this.#guest = guest;
     this.#order = order;
-    this.#node = `${SUCCESSOR_PREFIX}${order.move}`;
+    // The firmware's volume may move along with a disk, and then has the same index.
+    this.#node = `${SUCCESSOR_PREFIX}${order.move}${isFirmwareVolume(order.volume) ? '-efi' : ''}`;
   }
 
   /** Resolves once the copy has all data, and follows the guest's writes. */
