@@ -8,12 +8,13 @@ import { same } from '../machine/state/difference.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { Note } from '../model/note.ts';
 import { wantedSpec } from '../model/pending/pending.ts';
-import type { VmSet } from '../model/set/vm-set.ts';
+import { memberName, type VmSet } from '../model/set/vm-set.ts';
 import type { Vm } from '../model/vm/vm.ts';
 import { exclusionNotes, newGapNotes } from './backup-gaps.ts';
 import { scheduleNotes, targetNotes } from './backups.ts';
 import { followNotes } from './followed.ts';
 import { imageNotes } from './image.ts';
+import { loneHostNotes } from './lone-host.ts';
 import { ownVolumeNotes } from './max-loss.ts';
 import { networkNotes } from './network.ts';
 import { newMemberNotes, newVmNotes } from './new-vm.ts';
@@ -60,7 +61,11 @@ function notesOfKind(state: ClusterState, before: Declarable | undefined, after:
   switch (after.kind) {
     case 'vm': {
       if (before?.kind !== 'vm')
-        return [...guestNotes(state, undefined, after, rebuild), ...exclusionNotes(undefined, after)];
+        return [
+          ...guestNotes(state, undefined, after, rebuild),
+          ...loneHostNotes(state, undefined, after),
+          ...exclusionNotes(undefined, after),
+        ];
       // Both sides include their pending changes, so that the notes come when a change is requested.
       const earlier = before.pending === undefined ? before : { ...before, spec: wantedSpec(before) };
       const wanted = afterPending(state, after);
@@ -68,6 +73,7 @@ function notesOfKind(state: ClusterState, before: Declarable | undefined, after:
         ...pendingNotes(state, before, after),
         ...guestNotes(state, earlier, wanted, rebuild),
         ...ownVolumeNotes(state, earlier, wanted),
+        ...loneHostNotes(state, earlier, wanted),
         ...exclusionNotes(before, after),
       ];
     }
@@ -75,7 +81,11 @@ function notesOfKind(state: ClusterState, before: Declarable | undefined, after:
       const set = before?.kind === 'vmset' ? before : undefined;
       const withTemplate = { ...after, template: specOf(after) };
       const members = set ? emptyMemberNotes(state, withTemplate, set.replicas) : newMemberNotes(state, withTemplate);
-      return [...guestNotes(state, set, after, rebuild), ...members];
+      // All members get the same template, so the first stands for them.
+      const first = state.vm(memberName(after.name, 0));
+      const lone =
+        set && first ? loneHostNotes(state, { ...first, spec: specOf(set) }, { ...first, spec: specOf(after) }) : [];
+      return [...guestNotes(state, set, after, rebuild), ...lone, ...members];
     }
     case 'network':
       if (before?.kind !== 'network') return networkNotes(state, undefined, after);

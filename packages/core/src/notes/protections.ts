@@ -19,6 +19,7 @@ import { isFenced, type Vm, vmVolumes } from '../model/vm/vm.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import { isDisposable, isHostBound } from '../model/volume/vm-data.ts';
 import { lineOf, type VmVolume } from '../model/volume/volume.ts';
+import { loneHostNotes } from './lone-host.ts';
 
 /** Maximum number of labels or selectors that a note names. */
 const NAMED_MAX = 4;
@@ -166,5 +167,6 @@ export function endedProtections(state: ClusterState, name: string, before: Vm, 
 /** Returns notes on the protections that a VM has lost since `before`. `state` is the state after the change. */
 export function endedSince(state: ClusterState, before: Vm | undefined): Note[] {
   const after = before && state.vm(before.name);
-  return before === undefined || after === undefined ? [] : endedProtections(state, after.name, before, after);
+  if (before === undefined || after === undefined) return [];
+  return [...endedProtections(state, after.name, before, after), ...loneHostNotes(state, before, after)];
 }
