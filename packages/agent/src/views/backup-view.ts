@@ -36,7 +36,9 @@ export function jobView(
   stored: BackupJob,
   mayName = (name: string): boolean => projectOf(name) === projectOf(stored.name),
 ): JobView {
-  const { saved: _, ...job } = stored;
+  const { saved: _, ...fields } = stored;
+  const isEarlier = stored.createdAtMs < (state.vm(stored.vm)?.createdAtMs ?? 0) && stored.endedAtMs !== undefined;
+  const job: JobView = isEarlier ? { ...fields, ofNamesake: true } : fields;
   const blocker = job.state === 'waiting' ? jobInTheWay(state, stored, activeJobs(state)) : undefined;
   if (blocker === undefined) return job;
   return { ...job, waitsFor: { type: blocker.type, ...(mayName(blocker.name) && { name: blocker.name }) } };

@@ -4,14 +4,14 @@ import type { ReplacedView, ReplicasView, vmDataFields } from '@n3x/core/api/rep
 import type { HostView, VmView } from '@n3x/core/api/schemas';
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
 import { automaticFailover } from '@n3x/core/machine/snapshot/failover';
-import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
+import { isOfDeletedVm, snapshotsOf, volumesOf } from '@n3x/core/machine/snapshot/find';
 import { lossMs, newestReplica, replicaPlan, replicaRounds } from '@n3x/core/machine/snapshot/replicas';
 import { replicaHosts, roundFailure } from '@n3x/core/machine/snapshot/standing';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { isPending, type Snapshot, snapshotIndex } from '@n3x/core/model/snapshot/snapshot';
 import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
-import { createdIndexOf, holdsFiles, type StoredVolume } from '@n3x/core/model/volume/volume';
+import { comesFrom, createdIndexOf, holdsFiles, type StoredVolume } from '@n3x/core/model/volume/volume';
 import { parkedPaths } from '@n3x/core/notes/parked';
 import { copiesFields } from './warning-view.ts';
 
@@ -51,13 +51,17 @@ function stateOf(snapshot: Snapshot, hosts: SnapshotView['hosts']): SnapshotView
 export function snapshotView(state: ClusterState, snapshot: Snapshot): SnapshotView {
   const { kind, id, name, purpose, vm, atMs, moment, failure } = snapshot;
   const hosts = hostRows(state, snapshot);
+  // Its volumes may have been attached to another VM since.
+  const owners = volumesOf(state, snapshot).flatMap((owned) => owned.vm?.name ?? []);
   return {
     kind,
     id,
     name,
     purpose,
     state: stateOf(snapshot, hosts),
-    vm,
+    vm: owners.includes(vm) ? vm : (owners[0] ?? vm),
+    ...(owners.length === 0 && { isDetached: true }),
+    ...(isOfDeletedVm(state, snapshot) && { vmDeleted: true }),
     project: projectOf(vm),
     /** A `line` identifies a volume across restores and failovers, which change its uid. */
     volumes: snapshot.parts.map(({ uid, line, name, sizeMib }) => ({ uid, line, name, sizeMib })),
@@ -108,8 +112,8 @@ export function replicasView(state: ClusterState, vm: Vm, nowMs: number): Replic
  * Returns the volume that the former VM now has under the replaced volume's name. Undefined unless that VM has an
  * inline spec and is not in a set, since only such a VM can detach a disk of its spec.
  */
-function successorOf(state: ClusterState, { name, formerVm }: StoredVolume): ReplacedView['successor'] {
-  const vm = state.vm(formerVm);
+function successorOf(state: ClusterState, { name, formerVm, vmDeleted }: StoredVolume): ReplacedView['successor'] {
+  const vm = vmDeleted ? undefined : state.vm(formerVm);
   if (vm?.spec.source.kind !== 'inline' || vm.memberOf !== undefined) return undefined;
   const inSpec = vm.spec.source.volumes.find((one) => one.name === name);
   const volume = vmVolumes(vm).find((one) => one.name === name);
@@ -152,7 +156,7 @@ export function replacedViews(state: ClusterState, matches: (volume: StoredVolum
  */
 export function vmDataSafety(state: ClusterState, vm: Vm): Pick<VmView, keyof typeof vmDataFields> {
   const replicas = replicasView(state, vm, Date.now());
-  const replaced = replacedViews(state, ({ formerVm }) => formerVm === vm.name);
+  const replaced = replacedViews(state, (volume) => comesFrom(volume, vm.name));
   return {
     ...copiesFields(state, vm, Date.now()),
     ...(replicas === undefined ? {} : { replicas }),

@@ -10,6 +10,7 @@ import { votersNote } from '@n3x/core/control/voters-note';
 import { standbyView } from '@n3x/core/forecast/standby';
 import { activitiesOf, ownWorkOf } from '@n3x/core/machine/activity/activities';
 import { hasPartialBackup } from '@n3x/core/machine/backup/gaps';
+import { lastBackupOf } from '@n3x/core/machine/backup/record';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import { guestMtu } from '@n3x/core/machine/network/mtu';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -119,11 +120,16 @@ export function vmBrief(state: ClusterState, vm: Vm): VmBrief {
  */
 function lastBackup(vm: Vm): VmBrief['backup'] {
   const { volumes, backups } = vm;
+  const known = lastBackupOf(vm);
   // A VM without volumes needs no backup, so it gets no summary.
-  if (backups === undefined) return volumes && { atMs: null };
-  const newest = { atMs: backups.good[0]?.atMs ?? null, ...(hasPartialBackup(vm) && { isPartial: true as const }) };
-  if (backups.failure !== undefined) return { ...newest, problem: 'failed' };
-  return backups.schedules.some(({ overdue }) => overdue) ? { ...newest, problem: 'late' } : newest;
+  if (volumes === undefined && backups === undefined) return undefined;
+  const newest = {
+    atMs: typeof known === 'string' ? null : known.atMs,
+    ...(known === 'unknown' && { isUnknown: true as const }),
+    ...(hasPartialBackup(vm) && { isPartial: true as const }),
+  };
+  if (backups?.failure !== undefined) return { ...newest, problem: 'failed' };
+  return backups?.schedules.some(({ overdue }) => overdue) ? { ...newest, problem: 'late' } : newest;
 }
 
 /** Returns the move without its weighing. */

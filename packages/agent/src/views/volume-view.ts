@@ -138,6 +138,7 @@ export function volumeView(state: ClusterState, owned: VolumeWithVm): VolumeView
     vm: vm?.name ?? null,
     formerVm: 'formerVm' in volume ? volume.formerVm : null,
     ...('standalone' in volume && { standalone: true }),
+    ...('vmDeleted' in volume && { vmDeleted: true }),
     host: place?.host ?? null,
     reachable: place !== undefined && state.host(place.hostId)?.reachable === true,
     usedBytes: volume.usedBytes ?? null,

@@ -19,9 +19,9 @@ export function copiesFields(state: ClusterState, vm: Vm, nowMs: number): Pick<V
     const copy = all[kind];
     if (copy === undefined) continue;
     // `asked` compares the copy with its schedule, and is absent if no regular copies are configured.
-    const { atMs, isCurrent, asked, problem = null } = copy;
+    const { asked, problem = null, ...newest } = copy;
     const state = problem === null ? (asked === undefined ? 'unplanned' : 'ok') : asked?.isLate ? 'late' : 'failing';
-    copies[kind] = { state, atMs, isCurrent, problem };
+    copies[kind] = { state, ...newest, problem };
   }
   if (copies.backup !== undefined) {
     const message = backupGapProblem(state, vm);

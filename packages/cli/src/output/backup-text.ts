@@ -109,7 +109,7 @@ export function backupTable(backups: readonly BackupView[], _: Paint, nowMs: num
   const isOneCluster = new Set(backups.map(clusterText)).size < 2;
   const columns: Column<BackupView>[] = [
     { head: 'ID', cell: ({ id }) => id.slice(0, 8) },
-    { head: 'VM', cell: ({ vm }) => vm },
+    { head: 'VM', cell: ({ vm, ofNamesake }) => (ofNamesake ? `${vm} (earlier VM)` : vm) },
     { head: 'TIME', cell: ({ atMs }) => formatTime(atMs) },
     { head: 'AGE', cell: ({ atMs }) => formatAge(atMs, nowMs) },
     { head: 'SIZE', cell: ({ sizeMib }) => (sizeMib === 0 ? '-' : formatMemory(sizeMib)) },

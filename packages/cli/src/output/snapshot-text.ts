@@ -59,7 +59,7 @@ export function snapshotTable(snapshots: readonly SnapshotView[], paint: Paint, 
   const columns: Column<SnapshotView>[] = [
     { head: 'ID', cell: ({ id }) => id },
     { head: 'NAME', cell: ({ id, name }) => (name === id ? '-' : name) },
-    { head: 'VM', cell: ({ vm }) => vm },
+    { head: 'VM', cell: ({ vm, vmDeleted }) => (vmDeleted ? `(${vm})` : vm) },
     { head: 'VOLUMES', cell: volumesText },
     { head: 'STATE', cell: ({ state }) => paint(TONES[state], state) },
     { head: 'PURPOSE', cell: ({ purpose }) => purpose },

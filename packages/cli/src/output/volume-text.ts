@@ -114,7 +114,7 @@ export function volumeDetails(volume: VolumeView, paint: Paint, nowMs: number): 
     ['Name', volume.name],
     ['State', stateText(volume, paint)],
     ['VM', volume.vm ?? undefined],
-    ['Former VM', volume.standalone ? undefined : (volume.formerVm ?? undefined)],
+    [volume.vmDeleted ? 'Deleted VM' : 'Former VM', volume.standalone ? undefined : (volume.formerVm ?? undefined)],
     ['Replaced', replaced && `by a ${replaced.by}: ${replacedText(replaced, nowMs)}`],
     ...(replaced === undefined ? [] : replacedCommands(replaced.uid, [replaced])),
     restoringField(volume),

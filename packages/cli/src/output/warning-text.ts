@@ -20,11 +20,20 @@ export function copyCell({ copies, backups }: VmView, kind: CopyKind, paint: Pai
     isCurrent,
     state,
     isPartial,
+    isUnknown,
   } = copies?.[kind] ?? {};
   if (atMs === undefined) return '-';
   // `atMs` is null if there is no copy yet. `isCurrent` means that the VM has not run since the copy.
   const age =
-    atMs === null ? 'none' : isCurrent ? 'current' : isInFuture(atMs, nowMs) ? 'future' : formatAge(atMs, nowMs);
+    atMs === null
+      ? isUnknown
+        ? 'unknown'
+        : 'none'
+      : isCurrent
+        ? 'current'
+        : isInFuture(atMs, nowMs)
+          ? 'future'
+          : formatAge(atMs, nowMs);
   const flaws = [(state === 'late' || state === 'failing') && state, isPartial && 'partial'].filter(Boolean);
   return flaws.length === 0 ? age : paint('bad', [age, ...flaws].join(','));
 }
@@ -39,8 +48,8 @@ export function copyProblems({ copies, mirrorProblem }: VmView): { readonly code
 export function copyFields(vm: VmView, paint: Paint, nowMs: number): (readonly [string, string | undefined])[] {
   const kinds = COPY_KINDS.filter((kind) => vm.copies?.[kind] !== undefined);
   const kindTexts = kinds.map((kind) => {
-    const { state, atMs } = vm.copies?.[kind] ?? {};
-    const okRemark = atMs === null ? ' (the first is not due yet)' : ' (as asked)';
+    const { state, atMs, isUnknown } = vm.copies?.[kind] ?? {};
+    const okRemark = atMs === null ? ` (the ${isUnknown ? 'next' : 'first'} is not due yet)` : ' (as asked)';
     const remark = state === 'ok' ? okRemark : state === 'unplanned' ? ' (no schedule)' : '';
     return `${kind} ${copyCell(vm, kind, paint, nowMs)}${remark}`;
   });

@@ -3,7 +3,7 @@
  * `VM.NAME`, however the request refers to it. `VM` is its current or last VM. Restores and failovers keep that name.
  */
 import { type VolumeNames, volumesMatching } from '../api/volume-ref.ts';
-import type { OwnedVolume } from '../machine/snapshot/find.ts';
+import { isOfVm, type OwnedVolume } from '../machine/snapshot/find.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { ownerOf, volumeOf } from '../machine/volume/volume-of.ts';
 import { vmVolumes } from '../model/vm/vm.ts';
@@ -97,7 +97,9 @@ export function needOfReference(
     // its uid.
     const isOfVolume = owned === undefined || one.parts.some(({ line }) => line === lineOf(owned.volume));
     const matchesFilters =
-      isOfVolume && (vm ?? one.vm) === one.vm && (project ?? projectOf(one.vm)) === projectOf(one.vm);
+      isOfVolume &&
+      (vm === undefined || isOfVm(state, one, vm)) &&
+      (project ?? projectOf(one.vm)) === projectOf(one.vm);
     return matchesFilters && sees('snapshot', projectOf(one.vm));
   });
   return only !== undefined && other === undefined ? snapshotNeed(state, action, only.id) : undefined;

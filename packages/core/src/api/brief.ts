@@ -26,6 +26,8 @@ export const vmBriefSchema = vmViewSchema
     backup: z
       .object({
         atMs: z.number().nullable(),
+        /** Set if `atMs` is null although it has had backups. */
+        isUnknown: z.literal(true).optional(),
         problem: z.enum(['failed', 'late']).optional(),
         isPartial: z.literal(true).optional(),
       })

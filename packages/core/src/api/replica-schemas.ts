@@ -73,6 +73,10 @@ const copyViewSchema = z.object({
   state: z.enum(['ok', 'failing', 'late', 'unplanned']),
   /** The time of its data, in ms since 1970; null while there is none. */
   atMs: z.number().nullable(),
+  /** For a backup: the target that has it. */
+  target: z.string().optional(),
+  /** Set if `atMs` is null although the VM has had backups: its last one or its target was deleted. */
+  isUnknown: z.literal(true).optional(),
   /** Whether the VM has not run since this copy was made. */
   isCurrent: z.boolean(),
   /** Set for a backup that lacks data which the user has not excluded. */

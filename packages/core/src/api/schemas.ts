@@ -415,6 +415,8 @@ export const eventsQuerySchema = readQuerySchema.extend({
   /** Filters by the kind and the name of the object. */
   kind: eventKindSchema.optional(),
   name: z.string().max(64).optional(),
+  /** With `kind` and `name`: leaves out the events of earlier objects with that name. */
+  current: z.literal('true').optional(),
   /** Only events about this project and its objects. */
   project: projectNameSchema.optional(),
 });

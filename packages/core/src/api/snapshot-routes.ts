@@ -32,6 +32,10 @@ export const snapshotViewSchema = z.object({
   state: z.enum(['pending', 'ready', 'failed', 'unreachable', 'lost', 'ended']),
   /** The VM of its volumes, or their last VM. */
   vm: z.string(),
+  /** Set if none of its volumes has a VM now. */
+  isDetached: z.literal(true).optional(),
+  /** Set if its last VM is gone. A VM with that name is another one. */
+  vmDeleted: z.literal(true).optional(),
   project: z.string(),
   /**
    * Its volumes, as they were then. `line` identifies a volume's history across restores and failovers: a snapshot

@@ -30,6 +30,8 @@ export const backupViewSchema = z.object({
   vmUid: z.string(),
   /** Set if this cluster has deleted that VM since. */
   vmDeleted: z.literal(true).optional(),
+  /** Set if another VM has that name now, and was not restored from that VM. */
+  ofNamesake: z.literal(true).optional(),
   /** The name of the cluster that made it. */
   cluster: z.string(),
   /** The id of that cluster. */
@@ -70,6 +72,8 @@ export type ScheduleView = z.infer<typeof scheduleViewSchema>;
 
 /** A job as clients see it. */
 export const jobViewSchema = backupJobSchema.omit({ saved: true }).extend({
+  /** Set if the job is older than the VM that has the name in `vm` now. */
+  ofNamesake: z.literal(true).optional(),
   /** The job that blocks this job. It has no name if the caller may not see it. */
   waitsFor: z.object({ name: z.string().optional(), type: backupJobSchema.shape.type }).optional(),
 });

@@ -46,6 +46,8 @@ export const volumeViewSchema = z.object({
   formerVm: z.string().nullable(),
   /** Set if it never had a VM. `formerVm` is then its own name, with its project. */
   standalone: z.literal(true).optional(),
+  /** Set if its last VM is gone. A VM with that name is another one. */
+  vmDeleted: z.literal(true).optional(),
   /** The host that has its data, or will have it. */
   host: z.string().nullable(),
   /** Whether that host is reachable. */

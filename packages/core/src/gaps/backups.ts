@@ -1,9 +1,11 @@
 /** Finds out whether a VM's data gets regular backups. */
+
 import type { Gap } from '../api/gap-routes.ts';
 import { nixName, nixString } from '../base/nix-text.ts';
 import { pastedWord } from '../base/shell-word.ts';
 import { hasLabels } from '../machine/backup/due.ts';
 import { hasPartialBackup } from '../machine/backup/gaps.ts';
+import { lastBackupOf } from '../machine/backup/record.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { copiesOf } from '../machine/warning/copies.ts';
 import type { BackupSchedule } from '../model/backup/backup-schedule.ts';
@@ -41,7 +43,7 @@ function unscheduled(state: ClusterState, vm: Vm, [schedule]: readonly BackupSch
 
 /** Why the backups of a scheduled VM do not have its volumes, if they do not. */
 function backupTrouble(state: ClusterState, vm: Vm, { settings }: BackupSchedule, wallMs: number, lacksData: boolean) {
-  const { atMs = null, problem } = copiesOf(state, vm, wallMs).backup ?? {};
+  const { atMs = null, isUnknown, problem } = copiesOf(state, vm, wallMs).backup ?? {};
   const gap = {
     lacks: ['backups' as const],
     commands: [`n3xctl backup create ${vm.name} --target ${settings.target}`],
@@ -49,7 +51,9 @@ function backupTrouble(state: ClusterState, vm: Vm, { settings }: BackupSchedule
   if (problem !== undefined) return { ...gap, ...problem, advice: 'Fix the cause first.' };
   if (atMs !== null && (lacksData || !hasPartialBackup(vm))) return undefined;
   const message =
-    atMs === null ? 'its first backup is still to come' : 'its last backup is older than one of its volumes';
+    atMs === null
+      ? `its ${isUnknown ? 'next' : 'first'} backup is still to come`
+      : 'its last backup is older than one of its volumes';
   return { ...gap, code: 'NoBackupYet', message, advice: 'Or wait for the schedule.' };
 }
 
@@ -72,7 +76,7 @@ export function backupsOf(state: ClusterState, vm: Vm, lacksData: boolean, wallM
   if (!hasVolumes) return { standing: { state: 'no', message: '' }, gaps: [] };
   const trouble = backupTrouble(state, vm, schedule, wallMs, lacksData);
   const isWhole = trouble === undefined && !lacksData;
-  const standing = vm.backups?.good[0] === undefined ? 'no' : isWhole ? 'yes' : 'partly';
+  const standing = typeof lastBackupOf(vm) === 'string' ? 'no' : isWhole ? 'yes' : 'partly';
   return {
     standing: { state: standing, message: standing === 'no' ? '' : schedule.name },
     gaps: trouble ? [trouble] : [],

@@ -58,3 +58,25 @@ t.test('the raise to 9 writes out absent settings, and keeps chosen ones', async
     t.equal(follows.get('infra')?.settings.rollback, isOld ? 'all' : 'failed');
   }
 });
+
+t.test('the raise to 9 tells the volumes of deleted VMs from those of their namesakes', async (t) => {
+  const lab = new SampleCluster();
+  changeCluster(lab, { commandFormat: 8 });
+  lab.create('db');
+  const bornMs = lab.state.vm('db')?.createdAtMs ?? 0;
+  const fields = { kind: 'volume', name: 'data', sizeMib: 16, fsType: 'ext4', pool: 'default', created: true } as const;
+  const place = { hostId: 1, host: 'n1', since: 1 };
+  const owners = [
+    ['db', bornMs - 1],
+    ['db', bornMs + 1],
+    ['gone', bornMs + 1],
+  ] as const;
+  for (const [at, [formerVm, createdAtMs]] of owners.entries())
+    lab.state.put({ ...fields, uid: `v1-${at}`, place, writer: 0, modifiedIndex: 1, formerVm, createdAtMs });
+  const shown = () => [...lab.state.table('volume').all()].map((one) => `${one.formerVm} ${one.vmDeleted ?? false}`);
+
+  t.match(lab.apply({ type: 'commandFormatRaise', format: 9 }), { ok: true });
+  t.same(shown(), ['db true', 'db false', 'gone true']);
+  t.match(lab.apply({ type: 'vmRename', name: 'db', to: 'gone' }), { ok: true });
+  t.same(shown(), ['db true', 'gone false', 'gone true'], 'a rename takes only its own volumes along');
+});

@@ -2,8 +2,10 @@
  * The history of the replicated state: what each command format changes in the records that exist. Hosts run these steps
  * in the log entry that raises the format, so all of them at the same index. A restore runs them on an older state.
  */
+
 import { writeOutClusterSettings, writeOutRollbacks } from './absent-settings.ts';
 import { introducePlaces } from './data-places.ts';
+import { markVolumesOfDeletedVms } from './deleted-vms.ts';
 import type { Records } from './records.ts';
 
 /** Oldest first. Once its format is released, a step must give the same records for ever. */
@@ -11,6 +13,7 @@ const MIGRATIONS: readonly { readonly format: number; readonly run: (records: Re
   { format: 8, run: introducePlaces },
   { format: 9, run: writeOutClusterSettings },
   { format: 9, run: writeOutRollbacks },
+  { format: 9, run: markVolumesOfDeletedVms },
 ];
 
 /** Brings the records of the command format `from` to the format `to`. */

@@ -1,8 +1,10 @@
 /** What a migration sees of the replicated state. A `Transaction` is one. */
+
 import type { Cluster } from '../model/cluster/cluster.ts';
 import type { Follow } from '../model/follow/follow.ts';
 import type { Host } from '../model/host/host.ts';
 import type { Vm } from '../model/vm/vm.ts';
+import type { StoredVolume } from '../model/volume/volume.ts';
 
 /** The objects of a state, and the way to replace one. A change ends the iterators. */
 export interface Records {
@@ -12,6 +14,7 @@ export interface Records {
     hosts(): Iterable<Host>;
     vms(): Iterable<Vm>;
     table(kind: 'follow'): { all(): Iterable<Follow> };
+    table(kind: 'volume'): { all(): Iterable<StoredVolume> };
   };
-  put(object: Cluster | Host | Vm | Follow): unknown;
+  put(object: Cluster | Host | Vm | Follow | StoredVolume): unknown;
 }

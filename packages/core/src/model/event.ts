@@ -35,3 +35,8 @@ export function inOrderOfTime(events: Iterable<ClusterEvent>): ClusterEvent[] {
   }
   return ordered;
 }
+
+/** Whether the events with the same name before an event with this reason were about another object. */
+export function givesName(reason: string): boolean {
+  return reason === 'Created' || reason === 'Renamed';
+}

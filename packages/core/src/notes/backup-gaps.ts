@@ -15,6 +15,7 @@ import { projectOf } from '../model/vm/vm-name.ts';
 import { adoptablePlaces, dataPlacesText, unsavedText } from '../model/volume/data-place-text.ts';
 import { isExcludedFromBackups } from '../model/volume/protection.ts';
 import { isSharedFolder, placesOf, unsavedPlaces } from '../model/volume/vm-data.ts';
+import { comesFrom } from '../model/volume/volume.ts';
 import { specOf } from './vm-change.ts';
 
 /** Maximum number of things of one kind that a note names. */
@@ -49,12 +50,12 @@ function unsavedData(vm: Vm): string[] {
 }
 
 /**
- * Describes the volumes that were detached from this VM. Volumes that are standalone, replaced, being deleted or still
+ * Describes the volumes that were detached from this VM. Volumes that are replaced, being deleted or still
  * being restored do not count.
  */
 function detachedVolumes(state: ClusterState, { name }: Vm): string[] {
   const detached = [...state.table('volume').all()].filter(
-    (one) => one.formerVm === name && (one.standalone ?? one.replaced ?? one.deleting ?? one.origin) === undefined,
+    (one) => comesFrom(one, name) && (one.replaced ?? one.deleting ?? one.origin) === undefined,
   );
   return phraseFor(
     'the detached volume',

@@ -8,21 +8,47 @@ import { draftUpdate } from '../machine/vm/update.ts';
 import type { Note } from '../model/note.ts';
 import type { Snapshot } from '../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../model/vm/vm.ts';
+import { snapshotGapNotes } from './backup-gaps.ts';
+import { restoredSettingsNotes, rollbackNotes } from './vm-change.ts';
 
-/** Returns a note if a VM shuts down for the restore. `vm` is its record after the request. */
-export function stopNotes(vm: Vm | undefined): Note[] {
-  if (vm?.stoppedForRestore === undefined) return [];
-  return [{ code: 'StopsForRestore', message: `${vm.name} shuts down for the restore, and then starts again` }];
+/** Yields notes on the volumes that the restore of a whole VM leaves alone, because only it or the snapshot has them. */
+function* untouchedVolumeNotes(vm: Vm, snapshot: Snapshot): Generator<Note> {
+  const later = vmVolumes(vm).flatMap((volume) => (partOf(snapshot, volume) === undefined ? volume.name : []));
+  if (later.length > 0) {
+    const message = `volume ${firstFew(later, 4)} came after snapshot ${snapshot.name}, and keeps its present data`;
+    yield { code: 'LaterVolumesStay', message };
+  }
+  const parts = vmVolumes(vm).map((volume) => partOf(snapshot, volume));
+  const gone = snapshot.parts.flatMap((part) => (parts.includes(part) ? [] : part.name));
+  if (gone.length > 0) {
+    const message = `volume ${firstFew(gone, 4)} was detached after snapshot ${snapshot.name}, and does not come back`;
+    yield { code: 'DetachedVolumesStay', message };
+  }
 }
 
-/**
- * Returns a note, for the restore of a whole VM, on the volumes that were added after the snapshot and keep their data.
- */
-export function laterVolumeNotes(vm: Vm, snapshot: Snapshot): Note[] {
-  const later = vmVolumes(vm).flatMap((volume) => (partOf(snapshot, volume) === undefined ? volume.name : []));
-  if (later.length === 0) return [];
-  const message = `volume ${firstFew(later, 4)} came after snapshot ${snapshot.name}, and keeps its present data`;
-  return [{ code: 'LaterVolumesStay', message }];
+/** The notes on the restore of a whole VM. `before` is the state with `vm`, and `after` the one after the request. */
+export function restoreNotes(
+  before: ClusterState,
+  after: ClusterState,
+  vm: Vm,
+  snapshot: Snapshot,
+  withBuild = false,
+): Note[] {
+  const stops = after.vm(vm.name)?.stoppedForRestore !== undefined;
+  const stop: Note = {
+    code: 'StopsForRestore',
+    message: `${vm.name} shuts down for the restore, and then starts again`,
+  };
+  // A VM that is still shutting down gets the snapshot's build later. The notes must describe it as it will be.
+  const coming = stops && withBuild ? rolledBackFor(before, vm, snapshot) : undefined;
+  return [
+    ...(stops ? [stop] : []),
+    ...restoredSettingsNotes(vm, coming ?? after.vm(vm.name)),
+    // Unlike a rollback, a restore does not keep the present volumes.
+    ...rollbackNotes(after, vm, coming).filter(({ code }) => code !== 'VolumesStay'),
+    ...untouchedVolumeNotes(vm, snapshot),
+    ...snapshotGapNotes(vm),
+  ];
 }
 
 /**

@@ -192,6 +192,8 @@ export function reapply(shop: Shop): Note[] {
 export function reapplySet(shop: Shop): Note[] {
   const { name, data, hostId } = shop;
   const template = specOf(needed(shop.set));
+  // Kept volumes are ordered by the time of their detachment, and no user deletes within the same millisecond.
+  shop.wallMs += 1;
   ask(shop, { type: 'vmSetDelete', name: APP, keepVolumes: true });
   shop.work();
   shop.applyFile(true, template);

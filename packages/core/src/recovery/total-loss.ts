@@ -8,10 +8,9 @@
 
 import { assert } from '../base/assert.ts';
 import { firstFew } from '../base/first-few.ts';
+import { lastBackupsIn, recordFound } from '../machine/backup/found.ts';
 import { endJob } from '../machine/backup/progress.ts';
 import { activeJobs } from '../machine/backup/queue.ts';
-import { backupsOf, putBackups } from '../machine/backup/record.ts';
-import { isOwn, newestFirst } from '../machine/backup/stored.ts';
 import { noteTemplates, savedTemplates } from '../machine/backup/templates.ts';
 import { applyHostRemoved } from '../machine/host/leave.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -20,7 +19,6 @@ import { removeVm } from '../machine/vm/vm.ts';
 import { unsettleVolumes, withVolumes } from '../machine/volume/volumes.ts';
 import { type BackupTarget, serverOf, type TargetSettings } from '../model/backup/backup-target.ts';
 import type { StoredBackup } from '../model/backup/stored-backup.ts';
-import { TARGETS_MAX } from '../model/backup/vm-backups.ts';
 import type { Host } from '../model/host/host.ts';
 import { canTakeOver } from '../model/mirror/mirror.ts';
 import { withoutMove } from '../model/move/move.ts';
@@ -207,22 +205,6 @@ function targetFor(state: ClusterState, { settings, recipient }: RepositorySourc
 }
 
 /**
- * Records each VM's newest whole backup in the repository as its last good one on `target`. The restored state may lack
- * it: a state is stored before its own backup is recorded, and it records no copies.
- */
-function recordLastBackups(tx: Transaction, target: string, stored: readonly StoredBackup[]): void {
-  const own = newestFirst(tx.state, stored).filter((one) => one.isWhole && isOwn(tx.state, one));
-  const ofVms = Map.groupBy(own, ({ vmUid }) => vmUid);
-  for (const vm of [...tx.state.vms()]) {
-    const [last] = ofVms.get(vm.uid) ?? [];
-    if (last === undefined) continue;
-    const others = backupsOf(vm).good.filter((one) => one.target !== target);
-    const good = [{ target, id: last.id, atMs: last.atMs }, ...others].sort((a, b) => b.atMs - a.atMs);
-    putBackups(tx, vm, { ...backupsOf(vm), good: good.slice(0, TARGETS_MAX) });
-  }
-}
-
-/**
  * Returns the target's settings with the repository address from `given`, the settings that the spare uses. The files
  * in `given` exist only on the spare, so the target keeps its own. It takes the login from `given` only if the
  * repository is on a different server.
@@ -271,6 +253,9 @@ export function adoptTarget(tx: Transaction, source: RepositorySource): string {
   const known = targetFor(tx.state, source) ?? added;
   const target = tx.put({ ...known, settings: mergedSettings(known, source.settings) }).name;
   noteTemplates(tx, target, savedTemplates(tx.state, source.templates ?? []));
-  recordLastBackups(tx, target, source.stored);
+  // The restored state may lack the last backups: a state is stored before its own backup is recorded, and it records no
+  // copies.
+  const own = lastBackupsIn(tx.state, source.stored).filter(({ isSource }) => isSource === undefined);
+  recordFound(tx, target, own);
   return target;
 }

@@ -58,7 +58,9 @@ export function restoreBackup({ id, vm, target, atMs }: BackupView): Form {
       const start = values.start ? undefined : false;
       const inPlace = checked(values.inPlace);
       const body = { backup, project: 'default', target, as, inPlace, host: to, start };
-      const effect = inPlace ? 'is stopped, gets the data, and keeps its old volumes' : 'comes back';
+      const effect = inPlace
+        ? 'is stopped, gets the data, and leaves its present data in detached disks'
+        : 'comes back';
       return [
         step(
           commandLine('backup restore', [backup], { target, as, inPlace, to, start }),

@@ -15,7 +15,8 @@ export function Prune({ vm }: { vm: string | undefined }): View {
   // Take the replaced volumes of the VM (of any VM without `vm`), except those whose replacement is still being
   // restored.
   const volumes = all.filter(
-    (one) => isPrunable(one) && (vm ?? one.formerVm) === one.formerVm && !awaitsRestore(one, all),
+    (one) =>
+      isPrunable(one) && (vm === undefined || (one.formerVm === vm && !one.vmDeleted)) && !awaitsRestore(one, all),
   );
   const owners = [...new Set(volumes.flatMap(({ formerVm }) => formerVm ?? []))];
   const totalBytes = volumes.reduce((sum, { usedBytes }) => sum + (usedBytes ?? 0), 0);

@@ -39,17 +39,19 @@ export function replicaState(replicas: ReplicasView | undefined): View {
   return [newest.lossMs === 0 ? 'current' : age(newest.atMs, ' old'), ` on ${newest.hosts.join(', ')}`];
 }
 
-/** The Note cell: the snapshot's failure, or else the first problem of one of its hosts, or else its note. */
-function note({ failure, note, hosts }: SnapshotView): View {
-  return failure ?? hosts.find(({ problem }) => problem !== null)?.problem ?? note;
+/** The Note cell: the snapshot's failure, or else what keeps it from being used, or else its note. */
+function note({ failure, note, hosts, isDetached }: SnapshotView): View {
+  const problem = failure ?? hosts.find((one) => one.problem !== null)?.problem;
+  return problem ?? (isDetached ? 'to restore it, attach its disk to a VM' : note);
 }
 
 function actions(one: SnapshotView): View {
   const target = projectTarget(one.vm);
   return [
     one.state === 'ready' &&
+      !one.isDetached &&
       formButton({ label: 'Restore', needs: 'volume.restore', target, form: (forms) => forms.restoreSnapshot(one) }),
-    one.state === 'ready' && filesButton(one.vm, { backup: one.vm, snapshot: one.id }),
+    one.state === 'ready' && !one.vmDeleted && filesButton(one.vm, { backup: one.vm, snapshot: one.id }),
     action({
       label: 'Delete',
       needs: 'snapshot.delete',
@@ -85,10 +87,17 @@ export const snapshotButton = (vm: string): View =>
  * it is empty.
  */
 export function Snapshots({ vm }: { vm: string | undefined }): View {
-  const { data, problem } = useRead('listSnapshots', { query: { ...LOCAL, ...(vm && { vm }) } }, ['snapshot', 'host']);
+  const { data, problem } = useRead('listSnapshots', { query: { ...LOCAL, ...(vm && { vm }) } }, [
+    'snapshot',
+    'volume',
+    'host',
+  ]);
   const all = data?.items.filter(isShown) ?? [];
   if (all.length === 0 && vm === undefined) return null;
-  const vmColumn = { head: 'VM', cell: (one: SnapshotView) => objectLink('vm', one.vm) };
+  const vmColumn = {
+    head: 'VM',
+    cell: (one: SnapshotView) => (one.vmDeleted ? dim(`${one.vm} (deleted)`) : objectLink('vm', one.vm)),
+  };
   return card(
     'Snapshots',
     [all.length > SNAPSHOTS_SHOWN && dim(`the newest ${SNAPSHOTS_SHOWN} of ${all.length}`), vm && snapshotButton(vm)],

@@ -2,14 +2,16 @@
 
 import { mirrorState } from '@n3x/cli/sdk/texts/mirror-text';
 import { isPrunable } from '@n3x/cli/sdk/texts/prunable';
+import type { VmView } from '@n3x/core/api/schemas';
 import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import { h } from 'preact';
-import { LOCAL } from '../api/client.ts';
+import { call, LOCAL } from '../api/client.ts';
 import { useRead } from '../live/reading.ts';
+import { action } from '../parts/action.ts';
 import { ctl } from '../parts/command.ts';
-import { age, badge, code, meter, type View } from '../parts/elements.ts';
+import { age, badge, code, dim, meter, type View } from '../parts/elements.ts';
 import { useListing } from '../parts/listing.ts';
 import { objectLink, projectTarget } from '../parts/objects.ts';
 import { empty, page } from '../parts/page.ts';
@@ -51,10 +53,13 @@ function note(volume: VolumeView): View {
   if (volume.poolMove) return `moves to the pool ${volume.poolMove.to}: ${bytes(volume.poolMove.copiedBytes)} copied`;
   if (move !== null) return `moves to ${move.to}: ${move.problem ?? `${bytes(move.copiedBytes)} copied`}`;
   if (replaced !== undefined && moveFailure === null) {
-    return [`replaced by a ${replaced.by}; has the writes of ${replaced.vm} since `, age(replaced.afterMs, ' ago')];
+    return [
+      `replaced by a ${replaced.by}; has the writes of ${volume.vmDeleted ? 'the deleted VM ' : ''}${replaced.vm} since `,
+      age(replaced.afterMs, ' ago'),
+    ];
   }
   const fallbackNote = formerVm
-    ? `belonged to ${formerVm}`
+    ? `belonged to ${volume.vmDeleted ? 'the deleted VM ' : ''}${formerVm}`
     : volume.protection?.backup === false && 'excluded from backups';
   return moveFailure ?? (copiedFrom ? `${copiedFrom} still has the old copy` : fallbackNote);
 }
@@ -78,9 +83,45 @@ function peerButton(volume: VolumeView): View {
   });
 }
 
+/** The buttons of a volume without a VM. Without `vm`, the form for attaching it asks for one. */
+export function detachedButtons(disk: VolumeView, vm?: VmView): View {
+  const { uid, name, state, snapshots } = disk;
+  if (disk.vm !== null || state === 'deleting') return null;
+  const target = projectTarget(disk.formerVm ?? '');
+  const about = `disk ${name}`;
+  return [
+    state === 'kept' &&
+      formButton({
+        label: 'Attach',
+        about,
+        needs: 'volume.attach',
+        target,
+        form: (forms) => forms.attachDisk(disk, vm),
+      }),
+    action({
+      label: 'Delete',
+      needs: 'volume.delete',
+      target,
+      names: [uid],
+      confirm: {
+        verb: 'volume delete',
+        effect: `n3x deletes all data on the detached disk ${name}${snapshots ? ' with its snapshots' : ''}, and frees its space. You cannot undo this.`,
+        danger: true,
+      },
+      run: (ref) => call('deleteVolume', { params: { ref } }),
+    }),
+  ];
+}
+
 export function VolumesPage(): View {
   const reading = useRead('listVolumes', { query: LOCAL }, ['volume', 'vm', 'host', 'snapshot', 'mirror']);
   const hasMirrors = reading.data?.items.some(({ mirror }) => mirror !== undefined) === true;
+  const hasReplicas = reading.data?.items.some(({ replicas }) => replicas !== undefined) === true;
+  const copyColumn = {
+    head: hasMirrors ? 'Replica or mirror' : 'Replica',
+    cell: copyState,
+    sort: (one: VolumeView) => one.replicas?.newest?.atMs ?? 0,
+  };
   return page(
     {
       title: 'Volumes',
@@ -97,7 +138,7 @@ export function VolumesPage(): View {
         ctl('vm create db --volume data:20G:/var/lib/db'),
       ),
       columns: [
-        { head: 'Name', cell: (one) => one.name, sort: (one) => one.name },
+        { head: 'Name', cell: (one) => [one.name, ' ', dim(code(one.uid))], sort: (one) => one.name },
         {
           head: 'State',
           classes: 'word',
@@ -106,17 +147,15 @@ export function VolumesPage(): View {
           sort: (one) => one.state,
         },
         { head: 'VM', cell: (one) => objectLink('vm', one.vm), sort: (one) => one.vm ?? '' },
-        { head: 'Host', cell: (one) => objectLink('host', one.host), sort: (one) => one.host ?? '' },
-        { head: 'Pool', classes: 'minor', cell: (one) => one.pool },
-        { head: 'Space', cell: volumeSize, sort: (one) => one.usedBytes ?? 0 },
         {
-          head: hasMirrors ? 'Replica or mirror' : 'Replica',
-          cell: copyState,
-          sort: (one) => one.replicas?.newest?.atMs ?? 0,
+          head: 'Host, pool',
+          cell: (one) => [objectLink('host', one.host), ` ${one.pool}`],
+          sort: (one) => one.host ?? '',
         },
-        { head: 'Uid', classes: 'minor', cell: (one) => code(one.uid) },
+        { head: 'Space', cell: volumeSize, sort: (one) => one.usedBytes ?? 0 },
+        ...(hasMirrors || hasReplicas ? [copyColumn] : []),
         { head: 'Note', classes: 'prose', cell: note },
-        ...(hasMirrors ? [actionColumn(peerButton)] : []),
+        actionColumn<VolumeView>((one) => [detachedButtons(one), peerButton(one)]),
       ],
     }),
     h(Snapshots, { vm: undefined }),

@@ -4,7 +4,7 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import type { JobView } from '@n3x/core/api/vm-backup-routes';
 import { NONE } from '@n3x/core/base/none';
 import type { BackupCommand } from '@n3x/core/machine/backup/commands';
-import { isOfDeletedVm, isOwn } from '@n3x/core/machine/backup/stored';
+import { isOfDeletedVm, isOwn, namesakeTest } from '@n3x/core/machine/backup/stored';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { warningKey } from '@n3x/core/machine/warning/warnings';
 import type { StoredBackup } from '@n3x/core/model/backup/stored-backup';
@@ -51,12 +51,23 @@ async function listBackups(call: Call<'listBackups'>): Promise<RouteResult<'list
   // Read after the listing, which may have the first backup of a new VM.
   const state = call.stateNow();
   const uids = new Set([...state.vms()].map(({ uid }) => uid));
+  const isOfNamesake = namesakeTest(state, found);
+  // Until a restored VM has a backup of its own, its last one may have another VM's name.
+  const { restoredFrom, backups } = state.vm(vm) ?? {};
+  const sourceId = backups?.good.length ? undefined : restoredFrom;
   const items = found
     // The filters `vm` and `project` are optional: an absent one matches every backup.
-    .filter((one) => (vm ?? one.vm) === one.vm && (project ?? projectOf(one.vm)) === projectOf(one.vm))
+    .filter(
+      (one) =>
+        ((vm ?? one.vm) === one.vm || one.id === sourceId) && (project ?? projectOf(one.vm)) === projectOf(one.vm),
+    )
     .map((one) => {
       const { isWhole: _w, scheduleIndex: _s, merge, ...rest } = one;
-      const view = { ...rest, ...(merge && { order: merge.index }) };
+      const view = {
+        ...rest,
+        ...(merge && { order: merge.index }),
+        ...(isOfNamesake(one) && { ofNamesake: true as const }),
+      };
       return isOfDeletedVm(state, uids, one) ? { ...view, vmDeleted: true as const } : view;
     });
   return { items, index, stale: consistency === 'stale', problems };

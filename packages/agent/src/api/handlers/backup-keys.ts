@@ -2,7 +2,8 @@
 import type { RouteBody, RouteResult } from '@n3x/core/api/routes';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
-import type { BackupCommand } from '@n3x/core/machine/backup/commands';
+import { type BackupCommand, FOUND_MAX } from '@n3x/core/machine/backup/commands';
+import { lastBackupsIn } from '@n3x/core/machine/backup/found';
 import { partsToCopy, unusedKeys } from '@n3x/core/machine/backup/keys';
 import { isOwn } from '@n3x/core/machine/backup/stored';
 import { inForce } from '@n3x/core/machine/in-force';
@@ -108,13 +109,39 @@ export async function recipientOf(call: SlowCall, { name, settings }: Target): P
   return (await secretsKey(await withRepository(call, { name, settings, values: {} }, masterKeyOf))).recipient;
 }
 
+interface OpenedTarget {
+  readonly draft: NonNullable<BackupCommand<'backupTargetAdd'>['draft']>;
+  readonly isNewRepository: boolean;
+}
+
 /** Opens or creates the repository of a new target, and returns the draft for its command. */
 export async function openNewTarget(
   call: SlowCall,
   { name, settings }: Target,
   values: TargetValues = {},
   opensSecrets = true,
-): Promise<{ draft: NonNullable<BackupCommand<'backupTargetAdd'>['draft']>; isNewRepository: boolean }> {
+): Promise<OpenedTarget> {
+  const opened = await openRepository(call, { name, settings }, values, opensSecrets);
+  if (opened.isNewRepository || call.stateNow().vmCount === 0 || !inForce(call.stateNow(), 9)) return opened;
+  const { keys } = opened.draft;
+  const secrets = keys && { state: () => call.stateNow(), keyring: await serverKeyring(call) };
+  const target = { name, settings, values: (secrets && (await storedKeys(secrets, keys?.secret))?.values) ?? {} };
+  try {
+    const { stored } = await withRepository(call, target, (restic) => listFor(call.stateNow(), restic));
+    return { ...opened, draft: { ...opened.draft, found: lastBackupsIn(call.stateNow(), stored).slice(0, FOUND_MAX) } };
+  } catch (error) {
+    // A repository that opens is a target, even if its listing fails. Its backups then stay unknown.
+    if (error instanceof N3xError) return opened;
+    throw error;
+  }
+}
+
+async function openRepository(
+  call: SlowCall,
+  { name, settings }: Target,
+  values: TargetValues,
+  opensSecrets: boolean,
+): Promise<OpenedTarget> {
   const target = { name, settings };
   if (holdsParts(call.stateNow(), settings, values)) {
     await checkTargetFiles(settings, call.backend.local().name);

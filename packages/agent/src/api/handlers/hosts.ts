@@ -4,7 +4,7 @@ import { projectOfObject } from '@n3x/core/access/needs';
 import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { findProject } from '@n3x/core/machine/project/find';
-import { type ClusterEvent, inOrderOfTime } from '@n3x/core/model/event';
+import { type ClusterEvent, givesName, inOrderOfTime } from '@n3x/core/model/event';
 import { noteFields } from '@n3x/core/model/note';
 import { departureNotes } from '@n3x/core/notes/host';
 import { situationsOfHost } from '@n3x/core/situation/situations';
@@ -122,7 +122,7 @@ async function removeHost(call: Call<'removeHost'>): Promise<RouteResult<'remove
 
 /** `GET /v1/events`: the newest `limit` matching events, oldest first. */
 async function listEvents(call: Call<'listEvents'>): Promise<RouteResult<'listEvents'>> {
-  const { consistency, kind, name, limit, project } = call.query;
+  const { consistency, kind, name, current, limit, project } = call.query;
   const state = await call.stateFor(consistency);
   const items: ClusterEvent[] = [];
   // Only a cluster-wide role may see the events of an earlier project with the same name, so note when each project was
@@ -132,6 +132,7 @@ async function listEvents(call: Call<'listEvents'>): Promise<RouteResult<'listEv
   for (const event of state.events()) {
     if (kind !== undefined && event.about.kind !== kind) continue;
     if (name !== undefined && event.about.name !== name) continue;
+    if (current && kind !== undefined && name !== undefined && givesName(event.reason)) items.length = 0;
     const eventProject = projectOfObject(state, event.about.kind, event.about.name);
     if (project !== undefined && eventProject !== project) continue;
     if (projectCreations.shows(call.caller, event.about.kind, eventProject, event.index)) items.push(event);

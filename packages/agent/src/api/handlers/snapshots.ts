@@ -8,7 +8,7 @@ import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
 import type { Command } from '@n3x/core/machine/command';
-import { snapshotsOf } from '@n3x/core/machine/snapshot/find';
+import { isOfVm, snapshotsOf } from '@n3x/core/machine/snapshot/find';
 import { newestReplica } from '@n3x/core/machine/snapshot/replicas';
 import { canRestoreWholeVm } from '@n3x/core/machine/snapshot/restore';
 import type { ClusterState } from '@n3x/core/machine/state/state';
@@ -19,8 +19,7 @@ import { type Vm, vmVolumes } from '@n3x/core/model/vm/vm';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { snapshotGapNotes } from '@n3x/core/notes/backup-gaps';
 import { endedSince } from '@n3x/core/notes/protections';
-import { laterVolumeNotes, rolledBackFor, stopNotes } from '@n3x/core/notes/restore';
-import { restoredSettingsNotes, rollbackNotes } from '@n3x/core/notes/vm-change';
+import { restoreNotes } from '@n3x/core/notes/restore';
 import { doubtedPeerOf, doubtText } from '@n3x/core/scheduler/held';
 import type { Caller } from '../../access/caller.ts';
 import { replacedViews, snapshotsOfVm, snapshotView } from '../../views/snapshot-view.ts';
@@ -39,7 +38,8 @@ function visibleSnapshots(state: ClusterState, caller: Caller, { volume, vm, pro
   const ofVolume = volume === undefined ? undefined : findVolume(state, volume, caller).volume;
   const found = [...(ofVolume === undefined ? state.table('snapshot').all() : snapshotsOf(state, ofVolume))].filter(
     (one) => {
-      const matches = (vm ?? one.vm) === one.vm && (project === undefined || project === projectOf(one.vm));
+      const matches =
+        (vm === undefined || isOfVm(state, one, vm)) && (project === undefined || project === projectOf(one.vm));
       return matches && caller.seesIn('snapshot', projectOf(one.vm));
     },
   );
@@ -215,18 +215,7 @@ async function restoreVm(call: Call<'restoreVm'>): Promise<RouteResult<'restoreV
     ...command,
     ...restartOf(vm, call.body.restart),
   });
-  const shutdownNotes = stopNotes(call.stateNow().vm(name));
-  // With `withBuild`, a VM that is still shutting down gets the snapshot's build later. The notes must describe it as
-  // it will be.
-  const futureVm = shutdownNotes.length > 0 && withBuild ? rolledBackFor(state, vm, snapshot) : undefined;
-  const notes = [
-    ...shutdownNotes,
-    ...restoredSettingsNotes(vm, futureVm ?? call.stateNow().vm(name)),
-    ...rollbackNotes(call.stateNow(), vm, futureVm),
-    ...laterVolumeNotes(vm, snapshot),
-    ...snapshotGapNotes(vm),
-  ];
-  return { ...answer, ...noteFields(notes) };
+  return { ...answer, ...noteFields(restoreNotes(state, call.stateNow(), vm, snapshot, withBuild)) };
 }
 
 function noReplicaError({ name, volumes, replication }: Vm): N3xError {

@@ -175,6 +175,7 @@ async function createRestoredVm(
       after: collisionNotes.length > 0 ? 'stay' : after,
       of,
     }),
+    ...(of && after !== 'test' && { savedAtMs: manifest.atMs }),
     ...(protect === true && { protect }),
     ...(schedules?.length && { schedules }),
   };

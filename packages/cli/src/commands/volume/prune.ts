@@ -3,6 +3,7 @@
  */
 
 import type { VolumeView } from '@n3x/core/api/volume-routes';
+import { N3xError } from '@n3x/core/base/errors';
 import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { reportOf } from '../../output/error-report.ts';
@@ -31,6 +32,16 @@ function volumeLine(volume: VolumeView): string {
   return `${uid} on ${host ?? 'no host'}, ${usedText(volume)} of data: ${what}${also}\n`;
 }
 
+async function vmExists(context: Context, name: string): Promise<boolean> {
+  try {
+    await context.call('getVm', { params: { name }, query: { consistency: 'linearizable' } });
+    return true;
+  } catch (error) {
+    if (error instanceof N3xError && error.code === 'N3X_NOT_FOUND') return false;
+    throw error;
+  }
+}
+
 /**
  * Lists the replaced volumes that match the VM, `--host` and the selected project. Leaves out, with a note, those whose
  * replacement is still being restored.
@@ -39,16 +50,18 @@ async function findReplaced(context: Context, vm: string | undefined, { host }: 
   const query = { consistency: 'linearizable' } as const;
   const { items } = await context.call('listVolumes', { query });
   const project = vm === undefined ? context.chosenProject : undefined;
+  const ofName = items.filter((one) => (one.vm ?? one.formerVm) === vm);
+  // The name of a deleted VM means its volumes only until another VM has that name.
+  const meansDeleted = vm !== undefined && ofName.some((one) => one.vmDeleted) && !(await vmExists(context, vm));
   // Look up the VM or host if no volume matches it, so that a typo gives an error instead of an empty result.
-  if (vm !== undefined && !items.some((one) => (one.vm ?? one.formerVm) === vm))
-    await context.call('getVm', { params: { name: vm }, query });
+  if (vm !== undefined && ofName.length === 0) await context.call('getVm', { params: { name: vm }, query });
   if (host !== undefined && !items.some((one) => one.host === host))
     await context.call('getHost', { params: { name: host }, query });
   // Each comparison below is true if its filter is not set.
   const replaced = items.filter(
     (one) =>
       isPrunable(one) &&
-      (vm ?? one.formerVm) === one.formerVm &&
+      (vm === undefined || (one.formerVm === vm && (meansDeleted || !one.vmDeleted))) &&
       (host ?? one.host) === one.host &&
       (project ?? projectOfVolume(one)) === projectOfVolume(one),
   );

@@ -12,5 +12,5 @@ export const isPrunable = ({ replaced, recreatedAs, state }: VolumeView): boolea
  * Whether the volume that replaced this one is still being restored. If the restore fails, the replaced volume may be
  * the VM's only data.
  */
-export const awaitsRestore = ({ formerVm, name }: VolumeView, all: readonly VolumeView[]): boolean =>
-  all.some((one) => one.restoring !== undefined && one.vm === formerVm && one.name === name);
+export const awaitsRestore = ({ formerVm, vmDeleted, name }: VolumeView, all: readonly VolumeView[]): boolean =>
+  !vmDeleted && all.some((one) => one.restoring !== undefined && one.vm === formerVm && one.name === name);

@@ -39,6 +39,9 @@ export const VANISHED_MAX = 256;
 /** Maximum number of templates (images made from VMs) that one job stores or checks. */
 export const TEMPLATES_MAX = 256;
 
+/** Maximum number of VMs whose backups a new target reports. Those of further VMs stay unknown. */
+export const FOUND_MAX = 1_000;
+
 const optionalTrue = z.literal(true).optional();
 const name = vmNameSchema;
 const job = vmNameSchema;
@@ -47,6 +50,11 @@ const bytes = z.int().min(0);
 const progress = progressSchema.optional();
 /** Identifies one backup, and the VM that it was taken from. */
 const storedBackup = z.strictObject({ target, backup: backupIdSchema, vm: vmNameSchema });
+
+/** The last backup of a VM in a repository. With `isSource`, it has none of its own there, and was restored from this one. */
+const foundBackup = z.strictObject({ name, uid, id: backupIdSchema, atMs: z.number(), isSource: optionalTrue });
+/** The last backup of a VM in a repository. */
+export type FoundBackup = z.infer<typeof foundBackup>;
 
 /**
  * Creates a stopped VM whose volumes wait for their data. Without `of`, the data comes from a file. `labels` has the
@@ -59,6 +67,8 @@ const restore = z.strictObject({
   spec: vmSpecSchema,
   on: hostId,
   of: storedBackup.optional(),
+  /** The time of the data in `of`. */
+  savedAtMs: since(9, 'omit', z.number().optional()),
   labels: z.array(nameSchema).max(VOLUMES_MAX),
   /**
    * The volumes that serve images and shares of the guest's own configuration. They come after the volumes of the spec.
@@ -122,6 +132,7 @@ export const BACKUP_COMMANDS = [
         keys: since(9, 'refuse', targetKeysSchema.optional()),
         /** The secret from which those keys were taken over. */
         replaces: since(9, 'refuse', targetSecretNameSchema.optional()),
+        found: since(9, 'omit', z.array(foundBackup).max(FOUND_MAX).optional()),
       })
       .optional(),
   }),

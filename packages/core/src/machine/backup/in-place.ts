@@ -22,6 +22,7 @@ import {
   volumeUid,
 } from '../../model/volume/volume.ts';
 import { blockerOf, busyProblem } from '../activity/busy.ts';
+import { inForce } from '../in-force.ts';
 import { withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
@@ -270,7 +271,7 @@ export function exchangeOf(state: ClusterState, { hostId }: BackupJob, replaces:
  */
 export function exchangeVolumes(
   tx: Transaction,
-  { backup }: BackupJob,
+  { backup, target }: BackupJob,
   { atMs }: Replaces,
   exchange: Exchange,
 ): string[] {
@@ -294,7 +295,8 @@ export function exchangeVolumes(
   }
   // The VM's replicas ("rounds") have the old data, so they go to the old volumes.
   detachNewerRounds(tx, 0, replaced);
-  tx.put({ ...withRestored(vm, replaced), ...(backup && { restoredFrom: backup }) });
+  const source = target !== undefined && inForce(tx.state, 9) && { restoredBackup: { target, atMs } };
+  tx.put({ ...withRestored(vm, replaced), ...(backup && { restoredFrom: backup, ...source }) });
   for (const { old } of replaced) if (!old.created) detachOrDelete(tx, vm, old, false);
   const withData = replaced.filter(({ old }) => old.created);
   return storeReplaced(tx, vm.name, withData, { by: 'restore', afterMs: atMs });

@@ -25,7 +25,7 @@ import { vmNeedingSnapshot } from './lost-snapshot.ts';
 import { noteMaintenance, noteScheduledBackup } from './maintenance-record.ts';
 import { addPrune, markUntidy, takeUntidyFlag } from './prunes.ts';
 import { activeJobs } from './queue.ts';
-import { noteFailure, putBackups, putScheduled, scheduleProgressOf, withFailure } from './record.ts';
+import { forgetRestored, noteFailure, putBackups, putScheduled, scheduleProgressOf, withFailure } from './record.ts';
 import { hasRetryLeft, isRetried, pause, RESTARTS_MAX, retriesOf } from './retries.ts';
 import { noteSavedState } from './saved-states.ts';
 import { forgetSlices, resumeSlices, saveSlices } from './slices.ts';
@@ -245,6 +245,7 @@ export function applyBackupStart(tx: Transaction, command: BackupCommand<'backup
   }
   // From now on the backup may be gone, however the job ends.
   if (job.type === 'delete') forgetGood(tx, job);
+  if (job.type === 'delete') forgetRestored(tx, job.target, job.backup);
   tx.put({ ...(job.type === 'prune' ? takeUntidyFlag(tx, next) : next), state: 'running', starts: job.starts + 1 });
   return done();
 }

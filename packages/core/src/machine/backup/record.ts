@@ -2,6 +2,7 @@
 
 import type { BackupFailure, Scheduled, VmBackups } from '../../model/backup/vm-backups.ts';
 import type { Vm } from '../../model/vm/vm.ts';
+import { inForce } from '../in-force.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 
 const NONE: VmBackups = { good: [], schedules: [] };
@@ -16,6 +17,21 @@ export function hasBackup(vm: Vm): boolean {
   return backupsOf(vm).good.length > 0 || vm.restoredFrom !== undefined;
 }
 
+/**
+ * The newest backup with a VM's data that the cluster knows of: its own, or else the one that it was restored from.
+ * `unknown` if it has had backups, and the cluster has no record of any.
+ */
+export function lastBackupOf(vm: Vm): { readonly target: string; readonly atMs: number } | 'unknown' | 'never' {
+  const known = backupsOf(vm).good[0] ?? vm.restoredBackup;
+  return known ?? ((vm.hadBackups ?? vm.restoredFrom) === undefined ? 'never' : 'unknown');
+}
+
+/** Forgets the backups that VMs were restored from, if they are in `target` and have this `id`. Default: any id. */
+export function forgetRestored(tx: Transaction, target: string | undefined, id?: string): void {
+  for (const { restoredBackup, ...vm } of [...tx.state.vms()].filter((one) => one.restoredBackup !== undefined))
+    if (restoredBackup?.target === target && (id ?? vm.restoredFrom) === vm.restoredFrom) tx.put(vm);
+}
+
 /** The last good backup of a VM in a target. */
 export function goodIn(vm: Vm, target: string | undefined): VmBackups['good'][number] | undefined {
   return backupsOf(vm).good.find((one) => one.target === target);
@@ -25,7 +41,8 @@ export function goodIn(vm: Vm, target: string | undefined): VmBackups['good'][nu
 export function putBackups(tx: Transaction, vm: Vm, backups: VmBackups): Vm {
   const { backups: _, ...bare } = vm;
   const isEmpty = backups.good.length + backups.schedules.length === 0 && backups.failure === undefined;
-  return tx.put(isEmpty ? bare : { ...bare, backups });
+  const losesLast = backups.good.length === 0 && backupsOf(vm).good.length > 0 && inForce(tx.state, 9);
+  return tx.put({ ...bare, ...(!isEmpty && { backups }), ...(losesLast && { hadBackups: true as const }) });
 }
 
 /** Returns a schedule's progress for a VM: its last scheduled time, its attempts and their results. */

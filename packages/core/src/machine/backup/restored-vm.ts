@@ -93,7 +93,7 @@ export function firstOriginal(state: ClusterState, saved: NonNullable<Vm['copyOf
  * Stores a restored VM with the details from its backup, and emits a warning event for the settings that were left out.
  */
 export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'backupRestore'>): void {
-  const { stateVersion, identity, specSizes, of, leftOut = [], copyOf, after } = command;
+  const { stateVersion, identity, specSizes, of, savedAtMs, leftOut = [], copyOf, after } = command;
   let { source } = vm.spec;
   if (specSizes !== undefined && source.kind === 'inline') {
     // The quota and the free space were checked with the real sizes, so the spec may only get smaller sizes.
@@ -110,6 +110,7 @@ export function putRestored(tx: Transaction, vm: Vm, command: BackupCommand<'bac
     ...(identity && { identity }),
     ...(vm.hardware && { hardware: command.hardware ?? FIRST_HARDWARE }),
     ...(of !== undefined ? { restoredFrom: of.backup } : {}),
+    ...(of && savedAtMs !== undefined && { restoredBackup: { target: of.target, atMs: savedAtMs } }),
     ...(copyOf && { copyOf: firstOriginal(tx.state, copyOf, vm.name) }),
     ...(after === 'test' && inForce(tx.state, CLAIMS_SINCE) && { isolated: true as const }),
   });

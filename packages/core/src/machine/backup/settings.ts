@@ -16,12 +16,21 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
 import { needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
+import { recordFound } from './found.ts';
 import { claimKeys, dropAgentKeys, dropKeys, keysChangedMeanwhile, unusedKeys } from './keys.ts';
 import { putSchedule } from './maintenance-record.ts';
 import { cancelMaintenance, endJob } from './progress.ts';
 import { markUntidy } from './prunes.ts';
 import { activeJobs } from './queue.ts';
-import { backupsOf, failuresOf, putBackups, putScheduled, scheduleProgressOf, withFailure } from './record.ts';
+import {
+  backupsOf,
+  failuresOf,
+  forgetRestored,
+  putBackups,
+  putScheduled,
+  scheduleProgressOf,
+  withFailure,
+} from './record.ts';
 import { forgetTemplates } from './templates.ts';
 import { unknown, unknownTarget } from './unknown.ts';
 
@@ -60,15 +69,16 @@ export function applyTargetAdd(tx: Transaction, { name, settings, draft }: Backu
   const sameRepository = [...targets.all()].find((one) => one.settings.repository === settings.repository);
   if (sameRepository !== undefined)
     return no(ERROR_CODES.conflict, `backup target ${sameRepository.name} has this repository: use that`);
-  const { replaces, ...found } = draft ?? {};
-  const { keys } = found;
+  const { replaces, found = [], ...read } = draft ?? {};
+  const { keys } = read;
   if (keys !== undefined && !unusedKeys(tx.state).some((one) => one.name === keys.secret))
     return keysChangedMeanwhile(name);
-  tx.put({ kind: 'backuptarget', name, settings, ...found, createdAtMs: tx.atMs, modifiedIndex: tx.index });
+  tx.put({ kind: 'backuptarget', name, settings, ...read, createdAtMs: tx.atMs, modifiedIndex: tx.index });
   if (keys !== undefined) {
     claimKeys(tx, name, keys);
     dropKeys(tx, replaces);
   }
+  recordFound(tx, name, found);
   tx.event({ kind: 'backuptarget', name }, 'Created', `backups may go to ${settings.repository}`);
   return done();
 }
@@ -122,6 +132,7 @@ export function applyTargetRemove(tx: Transaction, { name }: BackupCommand<'back
     const hasFailed = failuresOf(vm).some((one) => one.target === name);
     if (hasFailed || good.length < rest.good.length) putBackups(tx, vm, { ...rest, good });
   }
+  forgetRestored(tx, name);
   forgetTemplates(tx, name);
   for (const snapshot of needlessSnapshots(tx.state, tx.atMs)) tx.delete(snapshot);
   tx.event({ kind: 'backuptarget', name }, 'Deleted', 'removed; its repository stays as it is');

@@ -30,6 +30,18 @@ export function isOfDeletedVm(state: ClusterState, uids: ReadonlySet<string>, ba
   return order === undefined ? state.cluster?.recoveries === undefined : !isLostIndex(state.cluster, order);
 }
 
+/**
+ * Returns a test for whether a backup is of an earlier VM with the name of a present one. A VM that was restored counts
+ * as the VM of its backup. `stored` is the whole listing, under the last names.
+ */
+export function namesakeTest(state: ClusterState, stored: readonly StoredBackup[]): (backup: StoredBackup) => boolean {
+  const uidByBackup = new Map(stored.flatMap((one) => idsOf(one).map((id) => [id, one.vmUid])));
+  return ({ vm: name, vmUid }) => {
+    const vm = state.vm(name);
+    return vm !== undefined && ![vm.uid, vm.copyOf?.uid, uidByBackup.get(vm.restoredFrom ?? ''), ''].includes(vmUid);
+  };
+}
+
 /** Whether a backup is younger than its project. An earlier project with the same name had other members. */
 export function isOfCurrentProject(state: ClusterState, { vm, atMs, order }: StoredBackup): boolean {
   if (projectOf(vm) === DEFAULT_PROJECT) return true;

@@ -38,7 +38,7 @@ export function protectedSpecRefusal(vm: Vm, spec: VmSpec): Verdict | undefined 
  */
 function keeperOf(state: ClusterState, { volume, vm }: OwnedVolume): string | undefined {
   const wasReplaced = 'kind' in volume && volume.replaced !== undefined && volume.deleting !== true;
-  const keeper = wasReplaced ? state.vm(volume.formerVm) : vm;
+  const keeper = wasReplaced && volume.vmDeleted !== true ? state.vm(volume.formerVm) : vm;
   return keeper?.protected === true ? keeper.name : undefined;
 }
 

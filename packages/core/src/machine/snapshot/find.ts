@@ -14,7 +14,7 @@ import {
   type SnapshotPurpose,
   snapshotIndex,
 } from '../../model/snapshot/snapshot.ts';
-import { lineOf, type VmVolume } from '../../model/volume/volume.ts';
+import { comesFrom, lineOf, type VmVolume } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
 import { notFound, type Verdict } from '../verdict.ts';
 import { volumeOf } from '../volume/volume-of.ts';
@@ -36,6 +36,23 @@ export function snapshotsOf(
 /** Returns the volumes that this snapshot belongs to now. Deleted ones are left out. */
 export function volumesOf(state: ClusterState, { parts }: Snapshot): OwnedVolume[] {
   return parts.flatMap(({ line }) => volumeOf(state, state.indexes.snapshots.volumeOfLine(line)) ?? []);
+}
+
+/** Whether all volumes of a snapshot were left by a VM that is gone. */
+export function isOfDeletedVm(state: ClusterState, snapshot: Snapshot): boolean {
+  const volumes = volumesOf(state, snapshot);
+  return volumes.length > 0 && volumes.every(({ volume }) => 'kind' in volume && volume.vmDeleted === true);
+}
+
+/**
+ * Whether a snapshot belongs to the VM with this name: it has a volume of that VM, or one that was detached from it. If
+ * no VM has the name, the name means the deleted VMs that had it.
+ */
+export function isOfVm(state: ClusterState, snapshot: Snapshot, name: string): boolean {
+  if (state.vm(name) === undefined) return snapshot.vm === name;
+  return volumesOf(state, snapshot).some(({ volume, vm }) =>
+    'kind' in volume ? comesFrom(volume, name) : vm?.name === name,
+  );
 }
 
 /** The members of the cluster that have the whole snapshot. */

@@ -38,7 +38,8 @@ export function takeSnapshotsAlong(tx: Transaction, name: Vm['name'], back: Stor
   const volume = tx.state.vm(name)?.volumes?.find(({ uid }) => uid === back.uid);
   // `createdAtMs` is the time at which a volume was detached.
   const [last] = [...tx.state.table('volume').all()]
-    .filter((one) => one.formerVm === name && one.name === volume?.name && wasGivenUp(one))
+    .filter((one) => one.formerVm === name && one.vmDeleted === back.vmDeleted)
+    .filter((one) => one.name === volume?.name && wasGivenUp(one))
     .sort((a, b) => b.createdAtMs - a.createdAtMs || (a.uid < b.uid ? -1 : 1));
   if (
     volume !== undefined &&

@@ -22,6 +22,7 @@ import {
   withoutPoolMove,
 } from '../../model/volume/volume.ts';
 import { busyRefusal } from '../activity/busy.ts';
+import { inForce } from '../in-force.ts';
 import { withoutVolumes } from '../mirror/awaited.ts';
 import { peerProblem } from '../mirror/fill-problem.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
@@ -38,7 +39,7 @@ import { dataFits, type RestoredVolume } from '../volume/thin.ts';
 import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
 import { toVmVolume, volumeSpecs } from '../volume/volumes.ts';
 import type { SnapshotCommand } from './commands.ts';
-import { holdersOf, unknownSnapshot } from './find.ts';
+import { holdersOf, isOfDeletedVm, unknownSnapshot } from './find.ts';
 import { putWithTargets } from './snapshot.ts';
 
 /**
@@ -312,6 +313,7 @@ function restoreAs(
     created: true,
     writer: 0,
     formerVm: snapshot.vm,
+    ...(inForce(tx.state, 9) && isOfDeletedVm(tx.state, snapshot) && { vmDeleted: true }),
     ...(madeAs === as ? {} : { madeAs }),
     place: { hostId: host.id, host: host.name, since: tx.index },
     origin: { type: 'snapshot', snapshot: snapshot.id, uid: part.uid },
@@ -341,12 +343,14 @@ export function restoreVolume(tx: Transaction, command: SnapshotCommand<'volumeR
   if (stored.moving !== undefined) return refuse(snapshot, 'the volume is moving: try again when it has arrived');
   const replaced = planInPlace(tx, snapshot, [toVmVolume(stored, { name: stored.name, keep: false })]);
   if (!Array.isArray(replaced)) return replaced;
-  const { formerVm, createdAtMs, standalone } = stored;
+  const { formerVm, createdAtMs, standalone, vmDeleted } = stored;
   const inherited = { kind: 'volume', formerVm, createdAtMs, ...(standalone && { standalone }) } as const;
   tx.delete(stored);
   for (const { next } of replaced) tx.put({ ...next, ...inherited, modifiedIndex: tx.index });
   const kept = storeReplacedAndFetch(tx, formerVm, replaced, { by: 'restore', snapshot });
   const uid = replaced[0]?.next.uid ?? '';
+  for (const one of [uid, ...kept].flatMap((each) => tx.state.table('volume').get(each) ?? []))
+    if (vmDeleted) tx.put({ ...one, vmDeleted });
   addRestoredEvent(tx, { kind: 'volume', name: uid }, snapshot, kept);
   return done({ uid, kept: kept.join(',') });
 }

@@ -14,6 +14,7 @@ import { localName } from '../../model/vm/vm-name.ts';
 import { isInVmDirectory } from '../../model/volume/data-place.ts';
 import { dataPlaceText, placeAdvice, volumeObstacle } from '../../model/volume/data-place-text.ts';
 import { unsavedPlaces } from '../../model/volume/vm-data.ts';
+import { comesFrom } from '../../model/volume/volume.ts';
 import { aboutVm } from '../about.ts';
 import { busyProblem } from '../activity/busy.ts';
 import { unmanagedNameProblem } from '../claim/collisions.ts';
@@ -156,9 +157,9 @@ export function applyVmRename(tx: Transaction, command: Rename): Verdict {
   tx.put(vm);
   for (const network of renamedNetworks(state, before, to)) tx.put(network);
   const stored = [...state.table('volume').all()].filter(({ formerVm }) => formerVm === name);
-  for (const volume of stored) if (volume.standalone !== true) tx.put({ ...volume, formerVm: to });
-  // A standalone volume never had a VM. Its `formerVm` is its own name, so it and its snapshots keep that.
-  const unrelated = stored.filter(({ standalone }) => standalone).flatMap((volume) => snapshotsOf(state, volume));
+  for (const volume of stored) if (comesFrom(volume, name)) tx.put({ ...volume, formerVm: to });
+  // The other volumes with this `formerVm` never had a VM, or had an earlier one. They and their snapshots keep the name.
+  const unrelated = stored.filter((one) => !comesFrom(one, name)).flatMap((volume) => snapshotsOf(state, volume));
   for (const snapshot of [...state.table('snapshot').all()]) {
     if (snapshot.vm === name && !unrelated.includes(snapshot)) tx.put({ ...snapshot, vm: to });
   }

@@ -30,7 +30,7 @@ import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { declareNewPlaces, growDeclared } from '../volume/declared.ts';
 import { forgetDetached, updateMountPoints } from '../volume/renamed.ts';
-import { withoutOldDiskCount } from '../volume/volumes.ts';
+import { markVmDeleted, withoutOldDiskCount } from '../volume/volumes.ts';
 import { withoutColdBuild } from './cold-build.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { noteLastFiles, warnDroppedPlaces, withReportedPlaces } from './data-places.ts';
@@ -296,6 +296,7 @@ export function applyVmRemoved(tx: Transaction, command: VmCommand<'vmRemoved'>,
     // Its disks stay on the host and no longer belong to n3x.
     keepReleasedClaims(tx, vm);
     deleteVm(tx, vm);
+    markVmDeleted(tx, vm);
     tx.event(aboutVm(name), 'Released', `handed back on ${where} as it was`);
   } else {
     removeVm(tx, vm);

@@ -34,7 +34,7 @@ import { type Difference, differences, shown } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
-import { draftVolumes, releaseVolumes } from '../volume/volumes.ts';
+import { draftVolumes, markVmDeleted, releaseVolumes } from '../volume/volumes.ts';
 import { agentRefusal } from './agent-refusal.ts';
 import { allocate } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
@@ -407,4 +407,5 @@ export function deleteVm(tx: Transaction, vm: Vm): void {
 export function removeVm(tx: Transaction, vm: Vm): void {
   deleteVm(tx, vm);
   releaseVolumes(tx, vm);
+  markVmDeleted(tx, vm);
 }

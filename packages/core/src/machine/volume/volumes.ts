@@ -20,6 +20,7 @@ import {
 } from '../../model/vm/vm.ts';
 import { needsNoHostData } from '../../model/volume/vm-data.ts';
 import {
+  comesFrom,
   DEFAULT_POOL,
   type DeclaredVolume,
   renamedVolume,
@@ -30,6 +31,7 @@ import {
   withoutPoolMove,
 } from '../../model/volume/volume.ts';
 import { jobFilling } from '../backup/queue.ts';
+import { inForce } from '../in-force.ts';
 import { takeOver } from '../mirror/take-over.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -94,7 +96,15 @@ export function emptyVolumeLike(volume: VmVolume, uid: string): VmVolume {
  * outlives the VM, unless the request says otherwise.
  */
 export function toVmVolume(stored: StoredVolume, asked: Pick<Volume, 'name' | 'keep'>): VmVolume {
-  const { kind: _k, formerVm: _f, modifiedIndex: _i, createdAtMs: _c, recreatedAs: _a, ...found } = stored;
+  const {
+    kind: _k,
+    formerVm: _f,
+    modifiedIndex: _i,
+    createdAtMs: _c,
+    recreatedAs: _a,
+    vmDeleted: _v,
+    ...found
+  } = stored;
   const { deleting: _d, moving: _m, moveFailure: _t, replaced: _r, standalone: _s, declared: _p, ...volume } = found;
   return { ...renamedVolume(volume, asked.name), ...(asked.keep === false ? {} : { keep: true }) };
 }
@@ -237,6 +247,13 @@ export function detachOrDelete(tx: Transaction, vm: Vm, volume: VmVolume, isKept
 function lacksSnapshot(state: ClusterState, { origin }: VmVolume): boolean {
   const snapshot = origin?.type === 'snapshot' ? state.table('snapshot').get(origin.snapshot) : undefined;
   return snapshot?.purpose === 'clone' && snapshot.moment === undefined;
+}
+
+/** Marks the detached volumes of a VM whose record was deleted, because another VM may get its name. */
+export function markVmDeleted(tx: Transaction, { name }: Vm): void {
+  if (!inForce(tx.state, 9)) return;
+  const left = [...tx.state.table('volume').all()].filter((one) => comesFrom(one, name) && one.deleting !== true);
+  for (const volume of left) tx.put({ ...volume, vmDeleted: true });
 }
 
 /** Keeps or deletes the volumes of a deleted VM, as they are marked. Call this after its record was deleted. */

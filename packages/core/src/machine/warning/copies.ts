@@ -9,7 +9,7 @@ import { type CopyKind, isInFuture } from '../../model/volume/copies.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
 import type { WarningCode } from '../../model/warning/warning.ts';
 import { hasLabels, OVERDUE_HOURS, selects, withoutBackupSinceMs } from '../backup/due.ts';
-import { backupsOf, failuresOf } from '../backup/record.ts';
+import { backupsOf, failuresOf, lastBackupOf } from '../backup/record.ts';
 import { holdersOf } from '../snapshot/find.ts';
 import { isUnchangedSince, newestReplica, replicaPlan, replicaRounds } from '../snapshot/replicas.ts';
 import { snapshotProblem } from '../snapshot/request.ts';
@@ -20,6 +20,10 @@ import type { ClusterState } from '../state/state.ts';
 export interface Copy {
   /** The time of its data, in ms since 1970. Null while there is none. */
   readonly atMs: number | null;
+  /** For a backup: its target. */
+  readonly target?: string;
+  /** Set if `atMs` is null although there may be backups. */
+  readonly isUnknown?: true;
   /** Whether the VM has not run since. Then its age does not matter. */
   readonly isCurrent: boolean;
   /** How the copy compares with its schedule. Absent when no regular copies are configured. */
@@ -101,7 +105,11 @@ function endedBackupsProblem(state: ClusterState, vm: Vm, wallMs: number): Pick<
  */
 function backupStatus(state: ClusterState, vm: Vm, wallMs: number): Copy | undefined {
   const { good } = backupsOf(vm);
-  const newest = { atMs: good[0]?.atMs ?? null, isCurrent: false, ...damagedTargetProblem(state, good[0]?.target) };
+  const known = lastBackupOf(vm);
+  const newest: Copy =
+    typeof known === 'string'
+      ? { atMs: null, isCurrent: false, ...(known === 'unknown' && { isUnknown: true }) }
+      : { atMs: known.atMs, target: known.target, isCurrent: false, ...damagedTargetProblem(state, known.target) };
   const table = state.table('backupschedule');
   const schedules = table.size === 0 ? [] : [...table.all()].filter((one) => selects(state, one, vm));
   const [worst] = schedules
@@ -113,7 +121,7 @@ function backupStatus(state: ClusterState, vm: Vm, wallMs: number): Copy | undef
     })
     .sort(oldestFirst);
   if (worst === undefined)
-    return good.length === 0 ? undefined : { ...newest, ...endedBackupsProblem(state, vm, wallMs) };
+    return known === 'never' ? undefined : { ...newest, ...endedBackupsProblem(state, vm, wallMs) };
   const { name, withoutMs } = worst;
   const isLate = withoutMs > OVERDUE_HOURS * 3_600_000;
   const failure = failuresOf(vm).find(({ target }) => schedules.some(({ settings }) => settings.target === target));

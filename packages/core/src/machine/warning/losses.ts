@@ -2,8 +2,10 @@
  * Warnings about losses: brief events that do lasting harm, such as a failover that lost writes. They are sent at once,
  * and outlast their causes.
  */
+
 import { firstFew } from '../../base/first-few.ts';
 import { utcText } from '../../base/utc-text.ts';
+import { givesName } from '../../model/event.ts';
 import { FROZEN } from '../../model/vm/frozen.ts';
 import { NOT_STOPPED } from '../../model/vm/ignored-stop.ts';
 import type { StoredVolume } from '../../model/volume/volume.ts';
@@ -54,11 +56,11 @@ function whereWritesAre(state: ClusterState, { uid, place }: StoredVolume, uids:
   return `${place?.host ?? 'its former host'} keeps them in ${firstFew(uids, 2)}: ${advice}`;
 }
 
-/** Yields one warning for each failover that has lost writes, for as long as a replaced volume still holds them. */
+/** Yields one warning for each failover that has lost writes, for as long as the VM and its replaced volume exist. */
 export function* lostWrites(state: ClusterState): Generator<Loss> {
   // `replaced.untilMs` is set only if a failover lost writes. They lie between `afterMs` and that time.
   const withLostWrites = [...state.table('volume').all()].filter(
-    ({ replaced, deleting }) => replaced?.untilMs !== undefined && deleting !== true,
+    ({ replaced, deleting, vmDeleted }) => replaced?.untilMs !== undefined && (deleting ?? vmDeleted) === undefined,
   );
   for (const volumes of Map.groupBy(
     withLostWrites,
@@ -98,6 +100,8 @@ export function harmfulEvents(state: ClusterState, wallMs: number): Loss[] {
   for (const { about, reason, message, atMs, recordedAtMs, index, severity } of state.events()) {
     const code = EVENT_CODES.get(reason);
     const { kind, name } = about;
+    // Earlier events with this name were about another VM.
+    if (kind === 'vm' && givesName(reason)) for (const one of EVENT_CODES.values()) newest.delete(`${one} ${name}`);
     // The guest that did not stop has ended since.
     if (kind === 'vm' && AFTER_END.has(reason)) newest.delete(`${NOT_STOPPED} ${name}`);
     if (code === undefined || severity === 'info') continue;

@@ -428,6 +428,10 @@ export const vmSchema = z.strictObject({
   backups: vmBackupsSchema.optional(),
   /** The backup that it was created from, or last restored from. */
   restoredFrom: backupIdSchema.optional(),
+  /** Where that backup is, and the time of its data. Absent once it or its target was deleted, and before command format 9. */
+  restoredBackup: z.strictObject({ target: nameSchema, atMs: z.number() }).optional(),
+  /** Set once `backups` has lost its last good backup. A repository may still have that one, or older ones. */
+  hadBackups: z.literal(true).optional(),
   /** For a clone: the name that its source VM had. The clone's first build keeps the `pins` of that VM. */
   clonedFrom: z
     .strictObject({

@@ -221,6 +221,8 @@ export const storedVolumeSchema = z.strictObject({
   formerVm: vmNameSchema,
   /** Set if it never had a VM. `formerVm` is then its own name, with its project. */
   standalone: z.literal(true).optional(),
+  /** Set once its last VM is gone, so that a VM called `formerVm` is another one. Absent before command format 9. */
+  vmDeleted: z.literal(true).optional(),
   modifiedIndex: z.int(),
   createdAtMs: z.number(),
   /** Set until its host has removed it. */
@@ -246,6 +248,14 @@ export const storedVolumeSchema = z.strictObject({
 });
 /** A volume without a VM. */
 export type StoredVolume = z.infer<typeof storedVolumeSchema>;
+
+/** Whether a detached volume comes from the VM that has this name now, and not from an earlier VM of that name. */
+export function comesFrom(
+  { formerVm, standalone, vmDeleted }: Pick<StoredVolume, 'formerVm' | 'standalone' | 'vmDeleted'>,
+  vm: string,
+): boolean {
+  return formerVm === vm && (standalone ?? vmDeleted) === undefined;
+}
 
 /** Everything a host needs to create a volume or find it. */
 export interface HostVolume {

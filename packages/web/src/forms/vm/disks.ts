@@ -1,4 +1,5 @@
 /** The forms for the disks of a VM. */
+
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import { FILE_SYSTEMS } from '@n3x/cli/sdk/requests/choices';
 import { volumeText } from '@n3x/cli/sdk/requests/vm-flag-texts';
@@ -8,6 +9,7 @@ import type { VolumeView } from '@n3x/core/api/volume-routes';
 import { formatSizeMib } from '@n3x/core/model/quantity';
 import { DISK_BUSES, ROOT_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { bootOf } from '@n3x/core/model/vm/vm';
+import { projectOf } from '@n3x/core/model/vm/vm-name';
 import { isExcludedFromBackups } from '@n3x/core/model/volume/protection';
 import { smallDiskNotes } from '@n3x/core/model/volume/root-disk';
 import { DEFAULT_POOL, type VmVolume } from '@n3x/core/model/volume/volume';
@@ -153,31 +155,45 @@ export const detachDisk = (vm: VmView, { uid, name }: { uid: string; name: strin
   ],
 });
 
-/** `volume attach`. */
-export const attachDisk = (vm: VmView, { uid, name: old, fsType }: VolumeView): Form => ({
-  title: `Attach the disk ${old} to ${vm.name}`,
-  submit: 'Attach',
-  intro: 'The disk keeps its data. The VM must be stopped.',
-  fields: () => [{ ...NAME, initial: old }, fsType !== 'none' && mountField(vm)],
-  steps: ({ name: given, mount }) => {
-    const name = given === old ? undefined : given;
-    return [
-      step(
-        commandLine('volume attach', [uid, vm.name], { name, mount }),
-        'attachVolume',
-        () => ({
-          params: { ref: uid },
-          body: { vm: vm.name, name, mountPoint: mount && parseMountPoint('--mount', mount) },
-        }),
-        ({ mountPoint }) => ({
-          effects: [
-            `${vm.name} gets the disk ${given}, ${mountPoint ? `at ${mountPoint}` : 'which n3x does not mount'}.`,
-          ],
-        }),
-      ),
-    ];
-  },
-});
+/** `volume attach`. Without `vm`, the user chooses among the VMs of the disk's project. */
+export async function attachDisk({ uid, name: old, fsType, formerVm }: VolumeView, vm?: VmView): Promise<Form> {
+  const project = projectOf(formerVm ?? '');
+  const choices = vm
+    ? [vm]
+    : (await call('listVms', { query: { ...LOCAL, project } })).items.filter((one) => !one.deleting);
+  // The disk goes to no VM that the user has not chosen.
+  const options = [['', 'Choose…'] as const, ...optionsOf(choices.map(({ name }) => name))];
+  if (choices.length === 0) throw new UsageError(`the project ${project} has no VM: create one that stays stopped`);
+  return {
+    title: `Attach the disk ${old}${vm ? ` to ${vm.name}` : ''}`,
+    submit: 'Attach',
+    intro: 'The disk keeps its data. The VM must be stopped.',
+    fields: (entered) => {
+      const chosen = vm ?? choices.find(({ name }) => name === entered['vm']);
+      return [
+        !vm && { name: 'vm', label: 'VM', options, required: true },
+        { ...NAME, initial: old },
+        fsType !== 'none' && chosen !== undefined && mountField(chosen),
+      ];
+    },
+    steps: ({ vm: to = vm?.name ?? 'VM', name: given, mount }) => {
+      const name = given === old ? undefined : given;
+      return [
+        step(
+          commandLine('volume attach', [uid, to], { name, mount }),
+          'attachVolume',
+          () => ({
+            params: { ref: uid },
+            body: { vm: to, name, mountPoint: mount && parseMountPoint('--mount', mount) },
+          }),
+          ({ mountPoint }) => ({
+            effects: [`${to} gets the disk ${given}, ${mountPoint ? `at ${mountPoint}` : 'which n3x does not mount'}.`],
+          }),
+        ),
+      ];
+    },
+  };
+}
 
 /** `volume grow`. */
 export const growVolume = ({ uid, name, sizeMib }: { uid: string; name: string; sizeMib: number }): Form => ({

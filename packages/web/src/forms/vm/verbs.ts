@@ -51,7 +51,7 @@ export const restoreSnapshot = ({ vm, id, name }: SnapshotView): Form => ({
   title: `Restore ${vm} to ${name}`,
   submit: 'Restore',
   intro:
-    'A VM that runs shuts down for this, and starts again. Nothing is overwritten: its present volumes are kept, detached.',
+    'A VM that runs shuts down for this, and starts again. Its disks get the data of the snapshot. What it has written since stays in detached disks.',
   disrupts: true,
   fields: () => [{ name: 'keepBuild', label: 'Restore only the data, and keep its present settings', type: 'check' }],
   steps: ({ keepBuild }) => [

@@ -46,7 +46,11 @@ export function eventTable(
 
 /** The last events of the cluster, or of one object. */
 export function LastEvents({ about }: { about: ClusterEvent['about'] | undefined }): View {
-  const reading = useRead('listEvents', { query: { ...LOCAL, ...about, limit: 8 } }, ['event']);
+  const reading = useRead(
+    'listEvents',
+    { query: { ...LOCAL, ...(about && { ...about, current: 'true' }), limit: 8 } },
+    ['event'],
+  );
   return card(
     'Last events',
     link(about ? `/events?q=${about.name}` : '/events', 'All events'),

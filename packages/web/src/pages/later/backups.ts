@@ -11,7 +11,7 @@ import { call, LOCAL } from '../../api/client.ts';
 import { useRead, useWatched } from '../../live/reading.ts';
 import { action } from '../../parts/action.ts';
 import { ctl } from '../../parts/command.ts';
-import { age, badge, box, card, code, dim, notice, prose, type View } from '../../parts/elements.ts';
+import { age, badge, box, card, code, dim, link, notice, prose, type View } from '../../parts/elements.ts';
 import { useListing } from '../../parts/listing.ts';
 import { projectTarget } from '../../parts/objects.ts';
 import { empty, loaded, page } from '../../parts/page.ts';
@@ -55,25 +55,34 @@ function backupActions(one: BackupView): View {
  */
 function StoredBackups({ vm, version }: { vm: string | undefined; version: string }): View {
   const reading = useWatched(version, (signal) => call('listBackups', { query: { ...LOCAL, vm } }, signal), []);
+  const { items: all = [], problems = [] } = reading.data ?? {};
+  const items = all.filter((one) => vm === undefined || !(one.ofNamesake && one.vm === vm));
   return [
-    reading.data?.problems.map((problem) => notice('warn', 'The list is not complete', problem)),
-    useListing(reading, {
-      label: 'Backups',
-      long: false,
-      id: (one) => `${one.target} ${one.id}`,
-      text: (one) => `${one.vm} ${one.schedule ?? ''} ${clusterText(one)}`,
-      empty: empty('No backups yet', vm === undefined && 'Add a schedule, or open the tab Backups of a VM.'),
-      columns: [
-        { head: 'VM', cell: (one) => one.vm, sort: (one) => one.vm },
-        { head: 'Taken', cell: (one) => age(one.atMs, ' ago'), sort: (one) => -one.atMs },
-        { head: 'Size', cell: (one) => roughSizeMib(one.sizeMib) },
-        { head: 'Target', cell: (one) => one.target },
-        { head: 'Schedule', cell: (one) => one.schedule },
-        { head: 'Cluster', classes: 'minor', cell: clusterText },
-        { head: 'Id', classes: 'minor', cell: (one) => code(one.id.slice(0, 8)) },
-        actionColumn(backupActions),
-      ],
-    }),
+    problems.map((problem) => notice('warn', 'The list is not complete', prose(problem))),
+    useListing(
+      { ...reading, data: reading.data && { items } },
+      {
+        label: 'Backups',
+        long: false,
+        id: (one) => `${one.target} ${one.id}`,
+        text: (one) => `${one.vm} ${one.schedule ?? ''} ${clusterText(one)}`,
+        empty:
+          problems.length > 0 || reading.problem
+            ? empty('Backups not known', 'n3x cannot read every target now.')
+            : empty('No backups yet', vm === undefined && 'Add a schedule, or open the tab Backups of a VM.'),
+        columns: [
+          { head: 'VM', cell: (one) => [one.vm, one.ofNamesake && dim(' (earlier VM)')], sort: (one) => one.vm },
+          { head: 'Taken', cell: (one) => age(one.atMs, ' ago'), sort: (one) => -one.atMs },
+          { head: 'Size', cell: (one) => roughSizeMib(one.sizeMib) },
+          { head: 'Target', cell: (one) => one.target },
+          { head: 'Schedule', cell: (one) => one.schedule },
+          { head: 'Cluster', classes: 'minor', cell: clusterText },
+          { head: 'Id', classes: 'minor', cell: (one) => code(one.id.slice(0, 8)) },
+          actionColumn(backupActions),
+        ],
+      },
+    ),
+    items.length < all.length && box('remark', link(`/backups?q=${vm}`, 'An earlier VM of this name has backups')),
   ];
 }
 
@@ -220,7 +229,7 @@ export function Backups({ vm }: { vm: string | undefined }): View {
         empty('No backup target yet', 'Backups need a place, such as a NAS or a bucket. An admin adds it once.'),
       );
     return loaded(jobsReading, ({ items: all, warnings = [] }) => {
-      const jobs = all.filter((job) => vm === undefined || job.vm === vm);
+      const jobs = all.filter((job) => vm === undefined || (job.vm === vm && !job.ofNamesake));
       return [
         vm === undefined
           ? warnings.map((one) => notice('warn', one.name, prose(one.message)))

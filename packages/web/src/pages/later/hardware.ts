@@ -11,17 +11,16 @@ import { isMachineVolume } from '@n3x/core/model/vm/boot-limits';
 import { hardwareOf } from '@n3x/core/model/vm/hardware-revision';
 import type { InlineSource } from '@n3x/core/model/vm/vm';
 import { h } from 'preact';
-import { call, LOCAL } from '../../api/client.ts';
+import { LOCAL } from '../../api/client.ts';
 import type { List, Part } from '../../forms/catalogue.ts';
 import { asWanted, wantedPorts } from '../../forms/vm/wanted.ts';
 import { useRead } from '../../live/reading.ts';
-import { action } from '../../parts/action.ts';
 import { box, card, code, dim, link, notice, prose, type View } from '../../parts/elements.ts';
 import { objectLink } from '../../parts/objects.ts';
 import { actionColumn, table } from '../../parts/table.ts';
 import { count } from '../../parts/words.ts';
 import { type FormButtonProps, formButton } from '../form-button.ts';
-import { volumeSize } from '../volumes.ts';
+import { detachedButtons, volumeSize } from '../volumes.ts';
 
 /** A part, its value, and its buttons. */
 type Row = readonly [name: string, value: View, buttons?: View];
@@ -112,31 +111,46 @@ function systemRows(vm: VmView, source: InlineSource): Row[] {
   return rows.filter((one) => one !== false && one !== undefined);
 }
 
-/** The Disks section. The volumes for UEFI variables and the TPM get a row without buttons. */
+/** The Disks section. The volumes for UEFI variables and the TPM can only be moved. */
 function disksSection(vm: VmView, { volumes, boot, ...source }: InlineSource): View {
   const target = { project: vm.project };
   const isOutsideSet = vm.memberOf === undefined;
   const rows = (vm.volumes ?? []).map((disk): Row => {
     const { name, fsType, pool, place } = disk;
-    if (isMachineVolume(disk)) return [name, dim(name.endsWith('tpm') ? 'The state of its TPM' : 'Its UEFI variables')];
-    const { mountPoint, bus = boot?.diskBus, keep } = volumes.find((one) => one.name === name) ?? {};
     const about = `disk ${name}`;
+    const poolTexts = [
+      `pool ${pool}${place ? ` on ${place.host}` : ''}`,
+      disk.poolMove && `moves to the pool ${disk.poolMove.pool}`,
+      disk.poolMoveFailure && `its last move failed: ${disk.poolMoveFailure.message}`,
+    ];
+    const move = formButton({
+      label: 'Move',
+      about,
+      needs: 'volume.move',
+      target,
+      form: (forms) => forms.moveDisk(disk),
+    });
+    if (isMachineVolume(disk))
+      return [
+        name,
+        withDetails(name.endsWith('tpm') ? 'The state of its TPM' : 'Its UEFI variables', ...poolTexts),
+        move,
+      ];
+    const { mountPoint, bus = boot?.diskBus, keep } = volumes.find((one) => one.name === name) ?? {};
     return [
       name,
       withDetails(
         volumeSize(disk),
         mountPoint ? `${fsType} at ${mountPoint}` : !boot && 'not mounted',
         bus,
-        `pool ${pool}${place ? ` on ${place.host}` : ''}`,
-        disk.poolMove && `moves to the pool ${disk.poolMove.pool}`,
-        disk.poolMoveFailure && `its last move failed: ${disk.poolMoveFailure.message}`,
+        ...poolTexts,
         keep && 'kept when the VM is deleted',
         disk.protection?.backup === false && 'excluded from backups',
       ),
       [
         updateButton(vm, 'Edit', about, (forms) => forms.editDisk(vm, name)),
         formButton({ label: 'Grow', about, needs: 'volume.grow', target, form: (forms) => forms.growVolume(disk) }),
-        formButton({ label: 'Move', about, needs: 'volume.move', target, form: (forms) => forms.moveDisk(disk) }),
+        move,
         formButton({
           label: 'Backups',
           about: `of ${about}`,
@@ -164,7 +178,6 @@ function disksSection(vm: VmView, { volumes, boot, ...source }: InlineSource): V
 /** The VM's former disks. They take space until somebody deletes them. */
 function DetachedDisks({ vm }: { vm: VmView }): View {
   const { data } = useRead('listVolumes', { query: LOCAL }, ['volume']);
-  const target = { project: vm.project };
   const rowOf = (disk: VolumeView): Row => [
     `${disk.name} (${disk.uid})`,
     withDetails(
@@ -172,31 +185,12 @@ function DetachedDisks({ vm }: { vm: VmView }): View {
       `pool ${disk.pool} on ${disk.host}`,
       disk.replaced && `replaced by a ${disk.replaced.by}`,
     ),
-    [
-      formButton({
-        label: 'Attach',
-        about: `disk ${disk.name}`,
-        needs: 'volume.attach',
-        target,
-        form: (forms) => forms.attachDisk(vm, disk),
-      }),
-      action({
-        label: 'Delete',
-        needs: 'volume.delete',
-        target,
-        names: [disk.uid],
-        confirm: {
-          verb: 'volume delete',
-          effect: `n3x deletes all data on the detached disk ${disk.name}, and frees its space. You cannot undo this.`,
-          danger: true,
-        },
-        run: (ref) => call('deleteVolume', { params: { ref } }),
-      }),
-    ],
+    detachedButtons(disk, vm),
   ];
-  // A standalone volume never had a VM, and has its own name in `formerVm`.
   const formerDisks =
-    data?.items.filter((one) => one.state === 'kept' && one.formerVm === vm.name && !one.standalone) ?? [];
+    data?.items.filter(
+      (one) => one.state === 'kept' && one.formerVm === vm.name && !one.standalone && !one.vmDeleted,
+    ) ?? [];
   return formerDisks.length > 0 && section('Detached disks', null, formerDisks.map(rowOf));
 }
 

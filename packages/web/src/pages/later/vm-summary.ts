@@ -51,31 +51,32 @@ function addresses({ vm, guest }: SummaryProps): View {
 }
 
 function lastBackup(vm: VmView): View {
-  const { good = [], failure } = vm.backups ?? {};
-  const [newest] = good.toSorted((a, b) => b.atMs - a.atMs);
-  const { state, isPartial } = vm.copies?.backup ?? {};
-  const warningText = failure ? 'the last one failed' : state === 'late' ? 'late' : isPartial && 'partial';
+  const { atMs, target, state, isUnknown, isPartial } = vm.copies?.backup ?? {};
+  const warningText = vm.backups?.failure ? 'the last one failed' : state === 'late' ? 'late' : isPartial && 'partial';
   return [
     box(
       '',
-      tabLink(vm, 'backups', newest ? age(newest.atMs, ' ago') : 'never'),
+      tabLink(vm, 'backups', atMs ? age(atMs, ' ago') : isUnknown ? 'not known' : 'never'),
       ' ',
       warningText && badge('warn', warningText),
     ),
     dimLine(
       // The state `unplanned` means that no schedule backs up the VM.
-      [newest && `in ${newest.target}`, (state ?? 'unplanned') === 'unplanned' && 'no schedule']
-        .filter(Boolean)
-        .join(', '),
+      [target && `in ${target}`, (state ?? 'unplanned') === 'unplanned' && 'no schedule'].filter(Boolean).join(', '),
     ),
   ];
 }
 
 function SnapshotCount({ vm }: { vm: VmView }): View {
-  const { data } = useRead('listSnapshots', { query: { ...LOCAL, vm: vm.name } }, ['snapshot']);
-  const all = data?.items.filter((one) => isShown(one) && one.state === 'ready') ?? [];
-  const newest = all.at(-1);
-  const text = newest ? [`${all.length}, the newest `, age(newest.atMs, ' ago')] : 'none';
+  const { data } = useRead('listSnapshots', { query: { ...LOCAL, vm: vm.name } }, ['snapshot', 'volume', 'host']);
+  const all = data?.items.filter(isShown) ?? [];
+  const { ready = [], ...others } = Object.groupBy(all, ({ state }) => state);
+  const newest = ready.at(-1);
+  const parts = [
+    ...(newest ? [[`${ready.length}, the newest `, age(newest.atMs, ' ago')]] : []),
+    ...Object.entries(others).map(([state, { length }]) => `${length} ${state}`),
+  ];
+  const text = parts.length === 0 ? 'none' : parts.map((part, at) => [at > 0 && '; ', part]);
   return box('between', data && tabLink(vm, 'snapshots', text), snapshotButton(vm.name));
 }
 
@@ -86,8 +87,9 @@ function SnapshotCount({ vm }: { vm: VmView }): View {
 function failoverOutlook(vm: VmView): View {
   const { maxLossSeconds } = vm.spec;
   if (maxLossSeconds === undefined) return ifHostDies(vm);
+  const problems = replicaProblems(vm.replicas);
+  if (problems) return [badge('warn', vm.replicas?.newest ? 'replica problem' : 'cannot fail over'), ' ', problems];
   if (!vm.replicas?.newest) return 'it has no replica yet, so it cannot fail over';
-  if (replicaProblems(vm.replicas)) return badge('warn', 'replica problem');
   return `a failover may lose ${formatSpan(maxLossSeconds * 1000)} of writes`;
 }
 

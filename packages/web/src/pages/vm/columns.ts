@@ -28,7 +28,7 @@ export const labelsText = ({ labels }: VmBrief): string =>
 
 function backupCell({ backup }: VmBrief): View {
   if (backup?.problem) return badge('warn', backup.problem);
-  if (backup?.atMs == null) return backup && dim('never');
+  if (backup?.atMs == null) return backup && dim(backup.isUnknown ? 'not known' : 'never');
   return [age(backup.atMs, ' ago'), backup.isPartial && [' ', badge('warn', 'partial')]];
 }
 
