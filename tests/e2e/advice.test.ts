@@ -50,7 +50,7 @@ async function shown(vm: string, field: string): Promise<string> {
 await all(`image create base ${disk} --raw`, 'network create lan --ipv4 10.77.0.0/24', `vm create web ${OWN} --wait`);
 
 await t.test('vm show', async (t) => {
-  const [flag] = /--remove-net user --add-net \S+/.exec(await ok(one, 'vm show web')) ?? [];
+  const [flag] = /--remove-net user --add-net \w+/.exec(await ok(one, 'vm show web')) ?? [];
   await all(`vm update web ${flag?.replace('NAME', 'lan')} --dry-run`, 'vm protect web');
   await follow(t, await shown('web', 'Protected'));
   t.equal(await shown('web', 'Protected'), '');

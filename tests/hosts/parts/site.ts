@@ -107,6 +107,10 @@ export class Site {
     const found = await until(`${name} answers`, STEP_MS, async () => {
       const text = await log();
       return answer.exec(text) ?? Promise.reject(new Error(`its console ends with: ${text.slice(-1_000)}`));
+    }).catch(async (cause: unknown) => {
+      throw new Error(`${name} has not answered. The last events:\n${await this.sh('n3xctl events | tail -n 15')}`, {
+        cause,
+      });
     });
     return found[1] ?? '';
   }

@@ -27,7 +27,7 @@ const OBSTACLE_TEXTS: Readonly<Record<Exclude<SpecObstacle, 'hypervisor'>, strin
   architecture: 'it is a guest for aarch64, and only guests for x86_64 migrate live',
   device: 'it has a device or folder of its host: remove that, or use a file server',
   userNetwork:
-    'it has user networking, which ends with its process: put it on a network with --remove-net user --add-net NAME',
+    'it has user networking, which ends with its process: put it on a network with `n3xctl vm update VM --remove-net user --add-net NAME`',
   routedTap: 'only its host routes to its tap: use a network with a VXLAN, a VLAN or a bridge',
 };
 
