@@ -69,6 +69,14 @@ t.test('a backup is as asked, fails, is overdue, and is as asked again', async (
   t.same(lab.codes(), []);
 });
 
+t.test('a failed backup without a schedule is a warning too, for a while', async (t) => {
+  const lab = new Lab();
+  lab.schedule();
+  lab.backUp(false);
+  lab.run({ type: 'backupScheduleRemove', name: 'nightly' });
+  t.same([lab.codes(), lab.codes(31 * HOUR_MS)], [['BackupFailed'], []]);
+});
+
 t.test('a replica is late after the limit of loss, unless the VM has not run since', async (t) => {
   const lab = new Lab({ failover: 'restart', maxLossSeconds: 900 });
   t.same([lab.codes(900_000), lab.codes(900_001)], [[], ['ReplicaLate']]);

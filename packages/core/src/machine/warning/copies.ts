@@ -120,12 +120,19 @@ function backupStatus(state: ClusterState, vm: Vm, wallMs: number): Copy | undef
       return { name: schedule.name, withoutMs: ageMs(sinceMs, wallMs) };
     })
     .sort(oldestFirst);
+  // No schedule repeats a backup that a user has asked for, so its failure is a warning only for a while.
+  const failure = failuresOf(vm).find(
+    ({ target, atMs }) =>
+      schedules.some(({ settings }) => settings.target === target) ||
+      (state.table('backuptarget').get(target) !== undefined && Math.abs(wallMs - atMs) < OVERDUE_HOURS * 3_600_000),
+  );
+  const failureText = failure && `its backup to ${failure.target} failed: ${failure.message}`;
+  if (worst === undefined && failureText !== undefined)
+    return { ...newest, problem: { code: 'BackupFailed', message: failureText } };
   if (worst === undefined)
     return known === 'never' ? undefined : { ...newest, ...endedBackupsProblem(state, vm, wallMs) };
   const { name, withoutMs } = worst;
   const isLate = withoutMs > OVERDUE_HOURS * 3_600_000;
-  const failure = failuresOf(vm).find(({ target }) => schedules.some(({ settings }) => settings.target === target));
-  const failureText = failure && `its backup to ${failure.target} failed: ${failure.message}`;
   const copy = { ...newest, asked: { withoutMs, isLate, failures: Number(failureText !== undefined) } };
   if (!isLate)
     return failureText === undefined ? copy : { ...copy, problem: { code: 'BackupFailed', message: failureText } };
