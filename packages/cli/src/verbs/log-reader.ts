@@ -1,11 +1,11 @@
 /** Copies a log from n3xd to standard output. Each verb decides where its log resumes after a lost connection. */
+import { ControlFilter } from '@n3x/core/base/control-filter';
 import { ERROR_CODES, type ErrorCode } from '@n3x/core/base/errors';
 import type { Context } from '../invocation/context.ts';
 import { CommandFailure } from '../output/error-report.ts';
 import type { StreamOptions } from '../sdk/client/api-client.ts';
 import { Deadline } from '../sdk/client/deadline.ts';
 import { ConnectionError } from '../sdk/errors/connection-error.ts';
-import { ControlFilter } from '../sdk/texts/control-filter.ts';
 
 /** Maximum number of past lines that the API returns. */
 export const LINES_MAX = 100_000;

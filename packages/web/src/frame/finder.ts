@@ -1,4 +1,5 @@
 /** One search over pages, hosts, VMs, rollouts and follows. */
+import { matcher } from '@n3x/core/base/word-search';
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
 import { go } from '../live/address.ts';
@@ -7,7 +8,6 @@ import { cluster, follows, rollouts } from '../live/cluster.ts';
 import { vms } from '../live/vms.ts';
 import { closeDialog, openDialog } from '../parts/dialog.ts';
 import { dim, type View } from '../parts/elements.ts';
-import { matcher } from '../parts/words.ts';
 import { mayOpen, SECTIONS } from './sections.ts';
 
 const RESULTS_MAX = 10;

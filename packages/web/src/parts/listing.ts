@@ -1,10 +1,10 @@
 /** Shows a list from the API as a table with a search field. */
+import { matcher } from '@n3x/core/base/word-search';
 import { useParameter } from '../live/address.ts';
 import type { Reading } from '../live/reading.ts';
 import { box, search, type View } from './elements.ts';
 import { empty, loaded } from './page.ts';
 import { type TableProps, table } from './table.ts';
-import { matcher } from './words.ts';
 
 /** The filter searches the id of each row, and its `text`. */
 export function useListing<Row>(
@@ -17,7 +17,7 @@ export function useListing<Row>(
     'card',
     loaded(reading, ({ items }) => {
       if (items.length === 0) return props.empty;
-      const rows = items.filter((row) => matches(`${props.id(row)} ${props.text?.(row) ?? ''}`));
+      const rows = items.filter((row) => matches('', `${props.id(row)} ${props.text?.(row) ?? ''}`));
       return [
         box('toolbar', search(`Filter ${props.label.toLowerCase()}`, words, setWords)),
         table({ ...props, rows, filter: words, empty: empty('Nothing matches', 'Change the filter.') }),

@@ -1,5 +1,7 @@
 /** Shows a log as it grows. */
-import { ControlFilter } from '@n3x/cli/sdk/texts/control-filter';
+
+import { ControlFilter } from '@n3x/core/base/control-filter';
+import { matcher } from '@n3x/core/base/word-search';
 import { h } from 'preact';
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { chunksOf, problemOf } from '../api/request.ts';
@@ -8,7 +10,6 @@ import { visible, watchGeneration } from '../live/connection.ts';
 import type { Reading } from '../live/reading.ts';
 import { box, search, type View } from './elements.ts';
 import { loaded } from './page.ts';
-import { matcher } from './words.ts';
 
 /** The query that fetches the last lines of a log, and follows it. */
 export const TAIL = { lines: 1000, follow: true } as const;
@@ -62,6 +63,7 @@ export function Log({
   useLayoutEffect(() => {
     if (atEnd.current) ref.current?.scrollTo(0, ref.current.scrollHeight);
   });
+  const matches = matcher(filter);
   const onScroll = () => {
     const { scrollHeight = 0, scrollTop = 0, clientHeight = 0 } = ref.current ?? {};
     atEnd.current = scrollHeight - scrollTop - clientHeight < 24;
@@ -72,7 +74,12 @@ export function Log({
       h(
         'pre',
         { class: 'screen', ref, onScroll, tabIndex: 0, role: 'log', 'aria-live': 'off', 'aria-label': 'Log' },
-        text === '' ? 'The log is empty.' : text.split('\n').filter(matcher(filter)).join('\n') || 'No line matches.',
+        text === ''
+          ? 'The log is empty.'
+          : text
+              .split('\n')
+              .filter((line) => matches(line))
+              .join('\n') || 'No line matches.',
       ),
     ),
   ];

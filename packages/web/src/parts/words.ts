@@ -1,4 +1,4 @@
-/** Formats numbers, sizes, lists and roles for display, and matches search words. */
+/** Formats numbers, sizes, lists and roles for display. */
 import { formatBytes } from '@n3x/cli/sdk/texts/memory';
 
 /** Formats a number with thousands separators. */
@@ -16,12 +16,6 @@ export function some(names: readonly string[], limit = 8): string {
   return (
     names.slice(0, limit).join(', ') + (names.length > limit ? ` and ${formatNumber(names.length - limit)} more` : '')
   );
-}
-
-/** Returns a predicate for strings that contain every word of `search`, ignoring case. */
-export function matcher(search: string): (text: string) => boolean {
-  const words = search.toLowerCase().split(/\s+/).filter(Boolean);
-  return (text) => words.every((word) => text.toLowerCase().includes(word));
 }
 
 /**

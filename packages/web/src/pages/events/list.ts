@@ -1,4 +1,5 @@
 /** The events, with a slider that shows the cluster as it was after each of them. */
+import { matcher } from '@n3x/core/base/word-search';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
@@ -8,7 +9,7 @@ import { useRead } from '../../live/reading.ts';
 import { ctl } from '../../parts/command.ts';
 import { badge, box, button, card, choice, dim, search, type View } from '../../parts/elements.ts';
 import { loaded, page } from '../../parts/page.ts';
-import { formatNumber, matcher } from '../../parts/words.ts';
+import { formatNumber } from '../../parts/words.ts';
 import { Past } from './past.ts';
 import { eventTable, SEVERITY_TONES } from './table.ts';
 
@@ -71,6 +72,9 @@ function slider(events: readonly ClusterEvent[], at: number | undefined, setAt: 
   );
 }
 
+/** The name that a user has given an object. Keys and tokens have only a random id. */
+const nameOf = ({ kind, name }: ClusterEvent['about']) => (kind === 'key' || kind === 'token' ? '' : name);
+
 /** Renders the event table with its filters, the newest event first. `time` draws the first cell of a row. */
 function FilteredEvents({ events, time }: { events: readonly ClusterEvent[]; time(event: ClusterEvent): View }): View {
   const [words, setWords] = useParameter('q');
@@ -80,7 +84,7 @@ function FilteredEvents({ events, time }: { events: readonly ClusterEvent[]; tim
   const found = events.filter(
     ({ severity, about, reason, message, by }) =>
       (only === '' || severity !== 'info') &&
-      matches(`${about.kind} ${about.name} ${reason} ${message} ${by?.principal ?? ''}`),
+      matches(nameOf(about), `${about.kind} ${about.name} ${reason} ${message} ${by?.principal ?? ''}`),
   );
   return box(
     'card',

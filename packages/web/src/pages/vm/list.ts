@@ -1,6 +1,7 @@
 /** The list of VMs. */
 
 import type { VmBrief } from '@n3x/core/api/brief';
+import { matcher } from '@n3x/core/base/word-search';
 import { h } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { session } from '../../api/session.ts';
@@ -37,12 +38,10 @@ export const noVms = (): View =>
  */
 function predicateOf(word: string): (vm: VmBrief) => boolean {
   const [key = '', value] = word.split(/=(.*)/);
-  const lowerCaseWord = word.toLowerCase();
+  const matches = matcher(word);
   if (value === undefined)
     return (vm) =>
-      `${vm.name} ${vm.phase} ${vm.hostName ?? ''} ${vm.message} ${vm.addresses ?? ''} ${labelsText(vm)}`
-        .toLowerCase()
-        .includes(lowerCaseWord);
+      matches(`${vm.name} ${vm.phase} ${vm.hostName ?? ''} ${vm.addresses ?? ''} ${labelsText(vm)}`, vm.message);
   const field = key === 'host' ? 'hostName' : key === 'project' || key === 'set' ? key : undefined;
   return (vm) => (field === undefined ? vm.labels[key] : vm[field]) === value;
 }

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import t from 'tap';
-import { ControlFilter } from './control-filter.ts';
+import { ControlFilter, SCREEN } from './control-filter.ts';
 
 /** A sequence that sets colours and the like. */
 const COLOUR = new RegExp(`${String.fromCharCode(27)}\\[[ -?]*m`, 'g');
@@ -38,4 +38,28 @@ t.test('whatever comes, no control but line ends, tabs and colours is shown', as
     }),
   );
   t.pass();
+});
+
+/** Filters byte by byte, so that every sequence is cut at every place. */
+function onScreen(text: string): string {
+  const filter = new ControlFilter(SCREEN);
+  const pieces = [...Buffer.from(text, 'latin1')].map((byte) => filter.push(Uint8Array.of(byte)));
+  return Buffer.concat(pieces).toString('latin1');
+}
+
+t.test('a screen gets all that draws', async (t) => {
+  const sequences = '[2J [10;20H [K [?25l [?1049h [?2004h [1;24r [38;2;255;255;255;48;2;255;255;255m (0 7 8 M c =';
+  const text = `${sequences.replaceAll(/(\S+) ?/g, '\x1b$1x')}\b\x07\x0e\r\n\xc2\xa9`;
+  t.equal(onScreen(text), text);
+});
+
+t.test('a screen gets nothing that a terminal would answer', async (t) => {
+  const queries = '[6n [?6n [5n [c [>c [=c Z [18t [21t [x [>q [?u [>1u [?4m [?1;1S [?25$p [?1004h [?2048h [?1003h %@';
+  const strings = [']11;?\x07', ']52;c;?\x1b\\', 'P$qm\x1b\\', 'P+q544e\x1b\\', '_Ga=q\x1b\\'];
+  for (const query of [...queries.split(' '), ...strings, '\x1b[6n', `[${'0'.repeat(200)}6n`])
+    t.equal(onScreen(`a\x1b${query}b`), 'ab', JSON.stringify(query));
+  t.equal(onScreen('a\x05b'), 'ab');
+  t.equal(onScreen('\x1b[?1049;1004h'), '\x1b[?1049h');
+  t.equal(onScreen('\x1b[6\x00n'), '\x00n');
+  t.equal(onScreen('\xc2\xc2\x9b\x9b6n'), '\x9b6n', 'what is left forms no new control');
 });
