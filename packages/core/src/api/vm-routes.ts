@@ -173,7 +173,8 @@ export const VM_ROUTES = routeTable('vms', {
     summary: 'Open the serial console of a VM as a stream of raw bytes',
     description:
       'Needs the headers `Connection: Upgrade` and `Upgrade: n3x-console`. After the answer 101 the connection carries ' +
-      "console output to the client and the client's input to the console, as raw bytes. A generated NixOS guest needs `vm.update` too.",
+      "console output to the client and the client's input to the console, as raw bytes. The output lacks the sequences that a terminal would answer. " +
+      'A generated NixOS guest needs `vm.update` too.',
     access: { action: 'operate', resource: 'vm', verb: 'console' },
     params: vmParams,
     answer: { type: 'upgrade', protocol: CONSOLE_UPGRADE },

@@ -2,8 +2,10 @@
  * Opens the serial console and the VNC console (screen) of a VM. All users who have the same console open share its
  * output and its input.
  */
-import { addAbortSignal, type Readable } from 'node:stream';
+
+import { addAbortSignal, pipeline, type Readable, Transform } from 'node:stream';
 import { CONSOLE_INPUT_HEADER, CONSOLE_OTHERS_HEADER } from '@n3x/core/api/schemas';
+import { ControlFilter, SCREEN as DRAWING_ONLY } from '@n3x/core/base/control-filter';
 import { N3xError } from '@n3x/core/base/errors';
 import { requireScreen } from '@n3x/core/model/vm/screen';
 import { projectOf } from '@n3x/core/model/vm/vm-name';
@@ -27,6 +29,17 @@ function registerUser(subject: string, principal: string, output: Readable): Rec
   return others.size === 0 ? {} : { [CONSOLE_OTHERS_HEADER]: [...others].slice(0, NAMES_MAX).join(', ') };
 }
 
+/**
+ * Takes the queries out of a guest's output. Each attached terminal would answer them as if its user typed, also those
+ * of the replayed lines, and the answer would reach whatever reads the console by then.
+ */
+function withoutQueries(output: Readable): Readable {
+  const filter = new ControlFilter(DRAWING_ONLY);
+  const filtered = new Transform({ transform: (bytes, _, done) => done(null, filter.push(bytes)) });
+  // A failure destroys both streams, which ends the console.
+  return pipeline(output, filtered, () => undefined);
+}
+
 /** `GET /v1/vms/:name/console` */
 export const CONSOLE: GuestUpgrade = {
   operation: 'openVmConsole',
@@ -43,7 +56,7 @@ export const CONSOLE: GuestUpgrade = {
       ...(input === null ? { [CONSOLE_INPUT_HEADER]: 'none' } : {}),
       ...registerUser(`console ${uid}`, principal, output),
     };
-    return { output, input, headers };
+    return { output: withoutQueries(output), input, headers };
   },
 };
 

@@ -4,7 +4,7 @@ import { mkdir, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { scratch } from '../../../base/test-scratch.ts';
-import { CONSOLE_INPUT, CONSOLE_LOG, openInput, takesInput, withConsole } from './console.ts';
+import { beginConsole, CONSOLE_INPUT, CONSOLE_LOG, openInput, takesInput, withConsole } from './console.ts';
 
 t.test('the input of a console', async (t) => {
   const directory = await scratch(t);
@@ -40,4 +40,21 @@ t.test('the process that keeps the console ends if the VM is killed before it ha
   const vm = spawn(program, early, { stdio: ['ignore', 'pipe', 'ignore'] });
   // That process has the output open too, so `close` waits for it.
   t.same(await once(vm, 'close'), [null, 'SIGKILL']);
+});
+
+t.test('keys from before a start do not reach the guest', async (t) => {
+  const directory = await scratch(t);
+  const start = (script: string) => {
+    const [program, ...args] = withConsole(directory, ['/bin/sh', '-c', script]);
+    return once(spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] }), 'close');
+  };
+  await start('true');
+  const input = await openInput(directory);
+  t.teardown(() => void input?.destroy());
+  await beginConsole(directory);
+  await new Promise((written) => input?.write('early\n', written));
+  await beginConsole(directory);
+  input?.write('late\n');
+  await start('head -n 1');
+  t.equal(await readFile(join(directory, CONSOLE_LOG), 'utf8'), 'late\n');
 });

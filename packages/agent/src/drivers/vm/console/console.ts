@@ -2,14 +2,14 @@
  * Captures the console of a VM for n3xd. A helper process next to the VM forwards each byte as it arrives, so that a
  * login prompt appears before its line ends. The helper also keeps a log of limited size, whether or not n3xd runs.
  */
-import { constants, open as openDescriptor, type Stats } from 'node:fs';
+import { close, constants, open as openDescriptor, read, type Stats } from 'node:fs';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import type { Writable } from 'node:stream';
 import { promisify } from 'node:util';
 import { lstat, O_PATH, open, readlink, realpath } from '../../../base/disk.ts';
 import { FileRefused } from '../../../base/failure.ts';
-import { exists, unlessGone, unlessMissing } from '../../../base/files.ts';
+import { exists, unlessCode, unlessGone, unlessMissing } from '../../../base/files.ts';
 import { discard, putInPlace, unlessRefused } from '../../../base/guarded-files.ts';
 import { inlineScript, scriptText } from '../../../base/inline-script.ts';
 import { fileSize, readRange } from '../../../base/log-file.ts';
@@ -24,6 +24,8 @@ export const CONSOLE_INPUT = 'console.in';
 const NEED_TERMINAL: ReadonlySet<string> = new Set(['cloud-hypervisor', 'kvmtool']);
 /** The pipe that is the VM's standard output. */
 const CONSOLE_OUTPUT = 'console.out';
+/** The most that a pipe holds by default: 16 pages of 64 KiB (pipe(7)). */
+const PIPE_BYTES_MAX = 1_048_576;
 /** Bytes at the end of a run's console that are searched for a readiness pattern. */
 const CONSOLE_TEXT_BYTES = 262_144;
 
@@ -39,7 +41,7 @@ export function withConsole(directory: string, command: readonly string[]): [str
 
 /**
  * Call this before each start. Moves the last log aside, so that old output is not taken for new. Removes a log that is
- * not a regular file, and an input that is not a pipe.
+ * not a regular file, and an input that is not a pipe. Drops the keys that no guest has read.
  */
 export async function beginConsole(directory: string): Promise<void> {
   const path = join(directory, CONSOLE_LOG);
@@ -48,7 +50,18 @@ export async function beginConsole(directory: string): Promise<void> {
   else await discard(path);
   const input = join(directory, CONSOLE_INPUT);
   const pipe = await unlessMissing(lstat(input));
-  if (pipe !== undefined && !isPipe(pipe)) await discard(input);
+  if (pipe !== undefined) await (isPipe(pipe) ? dropUnreadInput(directory) : discard(input));
+}
+
+/** An open console keeps the pipe's content between two runs. The next firmware would take it as a call for its menu. */
+async function dropUnreadInput(directory: string): Promise<void> {
+  const fd = await unlessRefused(unlessMissing(openInputPipe(directory, constants.O_NONBLOCK)));
+  if (fd === undefined) return;
+  try {
+    await unlessCode(promisify(read)(fd, Buffer.alloc(PIPE_BYTES_MAX), 0, PIPE_BYTES_MAX, null), 'EAGAIN');
+  } finally {
+    await promisify(close)(fd);
+  }
 }
 
 function isPipe(found: Stats): boolean {
