@@ -6,8 +6,10 @@
  * n3xd's unit may not create namespaces, so under systemd a transient service starts the same sandbox. The sandbox
  * settings of systemd cannot replace it: if one of them cannot be applied, a service may run without it.
  */
+
 import { randomUUID } from 'node:crypto';
 import { isAbsolute, join, resolve } from 'node:path';
+import { hasCapabilities } from '../../../../base/capabilities.ts';
 import { chmod, realpath } from '../../../../base/disk.ts';
 import { commandPath, exec, type RunOptions, type RunResult } from '../../../../base/exec.ts';
 import { DriverFailure } from '../../../../base/failure.ts';
@@ -35,6 +37,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
   resize2fs: 'e2fsprogs',
   prlimit: 'util-linux',
   setpriv: 'util-linux',
+  unshare: 'util-linux',
   'qemu-img': 'qemu-utils',
 };
 /**
@@ -84,6 +87,15 @@ interface Contents {
   readonly user: Owner;
 }
 
+/**
+ * Starts bubblewrap in a new network namespace. In its own one, bubblewrap insists on setting up the loopback, for which
+ * root needs `CAP_NET_ADMIN`. No confined program uses the loopback.
+ */
+async function withoutNetwork(bwrap: string, isRoot: boolean): Promise<string[]> {
+  if (!isRoot || (await hasCapabilities(['CAP_NET_ADMIN']))) return [bwrap, '--unshare-net'];
+  return [await findProgram('unshare'), '--net', bwrap];
+}
+
 /** The command that starts a program in the sandbox, without the program's arguments. */
 async function sandboxCommand(name: string, { setup, fileBytesMax, user }: Contents): Promise<Command> {
   const isRoot = process.getuid?.() === 0;
@@ -102,8 +114,8 @@ async function sandboxCommand(name: string, { setup, fileBytesMax, user }: Conte
     ...limits,
     // This limit counts all tasks of a user, so it fits only one who has no others.
     ...(isRoot && user.uid === SANDBOX_UID ? [`--nproc=${TASKS_MAX}`] : []),
-    await findProgram('bwrap'),
-    ...['--unshare-net', '--unshare-pid', '--unshare-ipc', '--unshare-uts', '--die-with-parent'],
+    ...(await withoutNetwork(await findProgram('bwrap'), isRoot)),
+    ...['--unshare-pid', '--unshare-ipc', '--unshare-uts', '--die-with-parent'],
     // Otherwise glibc reserves 64 MiB of the address space for each thread.
     ...['--clearenv', '--setenv', 'MALLOC_ARENA_MAX', '1'],
     ...['/etc', ...folders].flatMap((folder) => ['--dir', folder]),
