@@ -10,7 +10,8 @@ import { commandsText } from '../../model/vm/ways-around.ts';
 import { inForce } from '../in-force.ts';
 import { findProject } from '../project/find.ts';
 import { unknownProject } from '../project/project.ts';
-import { differences } from '../state/difference.ts';
+import { differences, same } from '../state/difference.ts';
+import { changesText, settingNames } from '../state/setting-words.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, unchanged, type Verdict } from '../verdict.ts';
@@ -54,7 +55,7 @@ function alreadyExists(
     const lines = commandsText('backup target create NEW ...', 'backup schedule set SCHEDULE --target NEW');
     how = `for another repository, run ${lines}. The old backups stay in ${name}`;
   }
-  const message = `backup ${what} ${name} exists with other settings (${paths.slice(0, 6).join(', ')}): ${how}`;
+  const message = `backup ${what} ${name} exists with other settings (${settingNames(before, asked)}): ${how}`;
   return no(ERROR_CODES.conflict, message, { name });
 }
 
@@ -95,10 +96,9 @@ export function applyTargetSet(tx: Transaction, command: BackupCommand<'backupTa
   const { recipient: known, ...target } = before;
   const { name, files, recipient = known } = command;
   const next = { ...target, settings: withFiles(target.settings, files), ...(recipient && { recipient }) };
-  const paths = differences(before, next).map(({ path }) => path);
-  if (paths.length === 0) return unchanged();
+  if (same(before, next)) return unchanged();
   tx.put(next);
-  tx.event({ kind: 'backuptarget', name }, 'Updated', `changed: ${paths.join(', ')}`);
+  tx.event({ kind: 'backuptarget', name }, 'Updated', `changed: ${settingNames(before, next)}`);
   return done();
 }
 
@@ -208,8 +208,7 @@ export function applyScheduleSet(tx: Transaction, { name, changes }: BackupComma
   // Before format 9, a schedule without `quiesce` froze no guest, and `false` was not stored.
   const removesQuiesce = changes.quiesce === false && !inForce(tx.state, 9);
   const settings = changedSettings(old, removesQuiesce ? { ...changes, quiesce: null } : changes);
-  const paths = differences(old, settings).map(({ path }) => path);
-  if (paths.length === 0) return unchanged();
+  if (same(old, settings)) return unchanged();
   if (tx.state.table('backuptarget').get(settings.target) === undefined) return unknownTarget(settings.target);
   const refusal = copyRefusal(tx, settings);
   if (refusal !== undefined) return refusal;
@@ -218,7 +217,7 @@ export function applyScheduleSet(tx: Transaction, { name, changes }: BackupComma
   endMaintenance(tx, name, putSchedule(tx, { ...schedule, settings }).followUps);
   if (settings.testDays === undefined) forgetTests(tx, name);
   if (differences(old.keep, settings.keep).length > 0) for (const target of targetsOf(settings)) markUntidy(tx, target);
-  tx.event({ kind: 'backupschedule', name }, 'Updated', `changed: ${paths.slice(0, 6).join(', ')}`);
+  tx.event({ kind: 'backupschedule', name }, 'Updated', changesText(old, settings));
   return done();
 }
 

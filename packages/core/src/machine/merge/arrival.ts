@@ -1,6 +1,8 @@
 /** What the rules for the objects of a merge share. */
+
 import type { Host } from '../../model/host/host.ts';
-import { differences } from '../state/difference.ts';
+import { same } from '../state/difference.ts';
+import { settingNames } from '../state/setting-words.ts';
 import type { Transaction } from '../state/transaction.ts';
 import type { MergeCommand } from './commands.ts';
 
@@ -20,9 +22,8 @@ export type Problem = string | undefined;
 
 /** The problem of two objects with one name, unless these parts of them are equal. */
 export function differenceProblem(present: unknown, brought: unknown, wayOut: string): Problem {
-  const paths = differences(present, brought).map(({ path }) => path);
-  if (paths.length === 0) return undefined;
-  return `the cluster has one with that name and other settings (${paths.slice(0, 4).join(', ')}). ${wayOut}`;
+  if (same(present, brought)) return undefined;
+  return `the cluster has one with that name and other settings (${settingNames(present, brought)}). ${wayOut}`;
 }
 
 /** The problem of one more object, where there are `count` already. */

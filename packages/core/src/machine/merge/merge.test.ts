@@ -113,7 +113,7 @@ const COLLISIONS: Readonly<Record<string, readonly [RegExp, (target: SampleClust
     },
   ],
   retention: [
-    /backup schedule nightly: .*\(keep.last\)/,
+    /backup schedule nightly: .*\(retention last\)/,
     (...both) =>
       both.map((one, at) => run(one, NAS, { ...NIGHTLY, settings: { ...NIGHTLY.settings, keep: { last: at + 1 } } })),
   ],

@@ -30,6 +30,7 @@ import { trunkProblem } from '../../model/network/trunk.ts';
 import { replaceNetworkAdvice } from '../../model/vm/ways-around.ts';
 import { rangeAt, subnetPlan } from '../state/address-book.ts';
 import { differences, same, shown } from '../state/difference.ts';
+import { changesText } from '../state/setting-words.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
@@ -356,10 +357,7 @@ export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkComma
     // Without a hold time, the hold of every released address ends immediately.
     ...(spec.holdSeconds === 0 ? { freed: network.released } : {}),
   });
-  const changeTexts = differences(network.spec, spec).map(
-    ({ path, old, new: next }) => `${path} ${shown(next)}, ${shown(old)} before`,
-  );
-  tx.event(aboutNetwork(name), 'Changed', changeTexts.join('; '));
+  tx.event(aboutNetwork(name), 'Changed', changesText(network.spec, spec));
   return done();
 }
 
