@@ -8,6 +8,8 @@ import type { Permit } from '@n3x/core/model/user/actor';
 export interface AccessNote extends Omit<Permit, 'checkedAt' | 'volumesOf' | 'reach'> {
   /** `unknown` when the caller has proven no identity. */
   readonly principal: string;
+  /** What was asked for, if the action permits several things. */
+  readonly operation?: string;
   readonly decision: 'allowed' | 'refused';
   /** The error code of a refusal. */
   readonly code?: string;

@@ -1,8 +1,10 @@
 /** Authenticates each API request before its body is read. */
+
 import { createHash, randomUUID, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { actionName } from '@n3x/core/access/actions';
 import { findPrincipal } from '@n3x/core/access/decide';
+import { operationField } from '@n3x/core/access/route-operations';
 import { type KeyParts, parseKey } from '@n3x/core/api/key-text';
 import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
@@ -225,7 +227,7 @@ export class Authenticator {
   /** Records a refusal in the audit log, and returns its error. */
   #recordRefusal(error: N3xError, route: Route | undefined, facts: Omit<AccessNote, 'decision'>): N3xError {
     const action = route === undefined ? {} : { action: actionName(route.access) };
-    void this.#host.note({ ...facts, ...action, decision: 'refused', code: error.code });
+    void this.#host.note({ ...facts, ...action, ...operationField(route), decision: 'refused', code: error.code });
     return error;
   }
 

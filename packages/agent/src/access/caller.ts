@@ -2,6 +2,7 @@
  * Authorises API requests. Every request gets a `Caller`, however it reached the API, and all access decisions are made
  * here. A need is a required permission: an action on an object.
  */
+
 import { createHash } from 'node:crypto';
 import { ACTIONS } from '@n3x/core/access/actions';
 import { needOfReference, type Reference } from '@n3x/core/access/data-needs';
@@ -15,7 +16,8 @@ import {
   routeNeed,
   routeReference,
 } from '@n3x/core/access/needs';
-import type { Access } from '@n3x/core/api/route';
+import { isOrdinaryRead, operationField } from '@n3x/core/access/route-operations';
+import type { Access, Route } from '@n3x/core/api/route';
 import { assert } from '@n3x/core/base/assert';
 import { N3xError } from '@n3x/core/base/errors';
 import type { Command } from '@n3x/core/machine/command';
@@ -74,6 +76,7 @@ export interface Arrival extends Origin {
 
 /** The route of a request. */
 interface AdmittedRoute {
+  readonly route: Route;
   readonly access: Access;
   /** The route's need, with the object named as the caller has named it. */
   readonly asked: Need;
@@ -140,11 +143,12 @@ export class Caller {
     return { state, principal };
   }
 
-  /** Checks the permission for a route. Call it first, with the validated input. `path` is the route's pattern. */
-  admit(access: Access, input: RouteInput, path = ''): void {
+  /** Checks the permission for a route. Call it first, with the validated input. */
+  admit(route: Route, input: RouteInput, access = route.access): void {
+    const { path } = route;
     const asked = routeNeed(access, input);
     const isOfJob = path.startsWith('/v1/backup-jobs/:name');
-    this.#route = { access, asked, need: asked, reference: routeReference(path, input), isOfJob };
+    this.#route = { route, access, asked, need: asked, reference: routeReference(path, input), isOfJob };
     this.recheck();
   }
 
@@ -240,9 +244,18 @@ export class Caller {
       return work();
     } catch (error) {
       if (!(error instanceof N3xError) || this.#isRecordedElsewhere) throw error;
+      const route = this.#route?.route;
+      // The lack of a quorum says nothing about the caller, and every open page repeats its reads until it ends.
+      if (error.code === 'N3X_NO_QUORUM' && route !== undefined && isOrdinaryRead(route)) throw error;
       const { policies } = error.details ?? {};
       const facts = this.#auditFacts(need, Array.isArray(policies) ? policies : []);
-      void this.#host.note({ ...facts, principal: this.name, decision: 'refused', code: error.code });
+      void this.#host.note({
+        ...facts,
+        ...operationField(route),
+        principal: this.name,
+        decision: 'refused',
+        code: error.code,
+      });
       throw error;
     }
   }
@@ -367,7 +380,12 @@ export class Caller {
     assert(this.#route !== undefined, 'the request was admitted');
     if (this.arrival.isForwarded === true) return;
     const facts = this.#auditFacts(this.#auditedNeed(), this.#allowedBy);
-    await this.#host.note({ ...facts, principal: this.name, decision: 'allowed' });
+    await this.#host.note({
+      ...facts,
+      ...operationField(this.#route.route),
+      principal: this.name,
+      decision: 'allowed',
+    });
   }
 
   /**

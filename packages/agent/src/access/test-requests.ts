@@ -42,7 +42,7 @@ function deleteBackup({ one: { host }, cluster }: Lab, vm: string): TestRequest 
     send: async ({ id }) => {
       const caller = new Caller(host, policies, { identity: { key: id }, via: 'tls' });
       try {
-        caller.admit(ROUTES.deleteBackup.access, { params: {}, query: {}, body: {} });
+        caller.admit(ROUTES.deleteBackup, { params: {}, query: {}, body: {} });
         const result = cluster.apply(command, undefined, { ...caller.permit(command), principal: 'test', host: 'n1' });
         if (!result.ok) return { status: 409, details: JSON.stringify(result.error.details ?? {}) };
         cluster.apply({ type: 'backupCancel', job: String(result.values?.['job']) });

@@ -280,7 +280,7 @@ function readCall<Id extends OperationId>(
   const body = route.body === undefined ? noBody(request) : readInput(route.body, rawBody ?? {});
   const caller = callerOf(request.raw);
   const access = id === 'putVm' ? accessOfPut(backend, caller, String(params?.['name'])) : route.access;
-  caller.admit(access, { params, query, body }, route.path);
+  caller.admit(route, { params, query, body }, access);
   return new Call<Id>(
     backend,
     request,

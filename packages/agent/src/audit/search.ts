@@ -2,11 +2,15 @@
  * Finds lines in the audit log of this host. The log has three series (changes, accesses and refusals), each a sequence
  * of numbered files called segments.
  */
+
 import { setImmediate } from 'node:timers/promises';
 import { concernsProject } from '@n3x/core/access/project-audit';
 import type { AuditFilter } from '@n3x/core/api/audit-routes';
 import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
+import { matcher } from '@n3x/core/base/word-search';
 import { type AuditLine, auditLineSchema } from '@n3x/core/model/user/audit';
+import { searchedText } from '@n3x/core/model/user/audit-facts';
+import { operationOf } from '@n3x/core/model/user/audit-operations';
 import { type AuditLog, SERIES } from './audit-log.ts';
 import { DAY_MS, parseAs, readRows, sizesOf } from './files.ts';
 import type { SeriesView } from './series.ts';
@@ -53,9 +57,10 @@ function matches(line: AuditLine, filter: AuditFilter): boolean {
   if (line.type === 'lost') return true;
   return (
     (principal === undefined || line.principal === principal || line.user === principal) &&
-    (action === undefined || `${line.action}.`.startsWith(`${action}.`)) &&
+    (action === undefined || [line.action, operationOf(line)].some((one) => `${one}.`.startsWith(`${action}.`))) &&
     (project === undefined || concernsProject(line, project)) &&
-    (!refused || line.outcome === 'refused')
+    (!refused || line.outcome === 'refused') &&
+    (filter.search === undefined || matcher(filter.search)('', searchedText(line)))
   );
 }
 

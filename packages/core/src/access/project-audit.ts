@@ -7,12 +7,10 @@ import { HIDDEN } from '../base/hidden.ts';
 import { findProject } from '../machine/project/find.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { SOCKET_PRINCIPAL } from '../model/user/actor.ts';
-import type { AuditLine } from '../model/user/audit.ts';
+import type { AuditLine, RequestLine } from '../model/user/audit.ts';
 import { rolesIn } from '../model/user/role.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 
-/** The audit line of a request: a `change` for a command in the log, or an `access` for any other request. */
-type RequestLine = Extract<AuditLine, { type: 'change' | 'access' }>;
 type ChangeLine = Extract<AuditLine, { type: 'change' }>;
 
 /**
@@ -40,6 +38,11 @@ function projectsNamed({ command, object, fields = [], project }: ChangeLine): (
 /** Whether a request concerns a project. One request can concern several. */
 export function concernsProject(line: RequestLine, project: string): boolean {
   return line.project === project || (line.type === 'change' && projectsNamed(line).includes(project));
+}
+
+/** Whether the object in `about` belongs to the project. For a key, `of` is a user, and for all else a VM. */
+function isInProject({ command, about, project: own }: ChangeLine, project: string): boolean {
+  return (command === 'keyRevoke' ? own : projectOf(about?.of ?? '')) === project;
 }
 
 /** Whether the sender of a request now has a role in the project. The socket always counts as having one. */
@@ -70,10 +73,10 @@ export function lineOfProject(
       ? line.index < projectRecord.createdIndex
       : atMs < projectRecord.createdAtMs;
   if (predatesProject) return undefined;
-  const { v, time, principal, user, key, via, action, object, code } = line;
+  const { v, time, principal, user, key, via, action, operation, object, code } = line;
   const showsCaller = line.outcome !== 'refused' || hasRole(state, line, project);
   const who = showsCaller ? { principal, user, key } : { principal: HIDDEN };
-  const common = { v, time, ...who, via, action, object, project, code };
+  const common = { v, time, ...who, via, action, operation, object, project, code };
   if (line.type === 'access') return { ...common, type: 'access', host: line.host, outcome: line.outcome };
   const { type, host, index, command, outcome, fields, grant, newKey } = line;
   return {
@@ -85,6 +88,7 @@ export function lineOfProject(
     outcome,
     grant,
     newKey,
+    about: isInProject(line, project) ? line.about : undefined,
     // Clients choose the request id freely, and its prefix identifies the caller.
     requestId: HIDDEN,
     object: projectsNamed(line).every((one) => one === project) ? object : HIDDEN,

@@ -15,11 +15,13 @@ const message = z.string().max(1024);
 const filterSchema = z.strictObject({
   /** Also matches the machine keys of a user. */
   principal: shortString.optional(),
-  /** An action like `vm.create`, or its first part. */
+  /** An action like `vm.create`, its first part, or an operation like `host.undrain`. */
   action: shortString.optional(),
   project: shortString.optional(),
   /** The host that took the request. */
   host: shortString.optional(),
+  /** Words that a line must all have, in its caller, action, object, outcome, host or details. */
+  search: z.string().min(1).max(256).optional(),
   /** Selects only refused requests. */
   refused: flag,
   sinceMs: timeMs,

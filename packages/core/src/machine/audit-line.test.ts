@@ -50,3 +50,16 @@ t.test("format 2 names no user, and hosts' own commands have no line", async (t)
   t.equal(lineOf(command, { format: 2, by: undefined, requestId: 'h1.boot.1' }), undefined);
   t.equal(lineOf({ type: 'hostReachable', hostId: 1, reachable: true }, { by: undefined }), undefined);
 });
+
+t.test('only from format 9 on, a line names its operation and what an id stood for', async (t) => {
+  const facts = (digit: string) => {
+    const secretHash = digit.repeat(64);
+    lineOf({ type: 'keyCreate', name: 'ci', grant: { role: 'viewer' }, secretHash, ttlSeconds: 60 });
+    const revoked = lineOf({ type: 'keyRevoke', id: secretHash.slice(0, 16) });
+    const cordoned = lineOf({ type: 'hostSet', name: 'n1', cordoned: true });
+    return JSON.stringify([revoked?.outcome, revoked?.about, cordoned?.operation]);
+  };
+  t.equal(facts('1'), '["changed",{"kind":"key","name":"ci"},"host.cordon"]');
+  if (state.cluster !== undefined) state.put({ ...state.cluster, commandFormat: 8 });
+  t.equal(facts('2'), '["changed",null,null]');
+});

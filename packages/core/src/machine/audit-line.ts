@@ -2,15 +2,18 @@
  * The audit line of a log entry. It depends only on the entry and the state, so it is equal on all hosts. Hosts compare
  * these lines, so the line of an existing command format must never change.
  */
+
 import type { AuditedChange } from '../model/user/audit.ts';
 import { projectOf } from '../model/vm/vm-name.ts';
 import type { ApplyOutcome } from './apply.ts';
 import type { Command, Proposal } from './command.ts';
 import { needsOf } from './command-needs.ts';
 import { FIRST_ENTRY_FORMAT } from './format-range.ts';
+import { inForce } from './in-force.ts';
 import { isOutdated, volumeProjects } from './permit.ts';
 import { inOrder } from './state/in-order.ts';
 import type { ClusterState } from './state/state.ts';
+import { ownerOf, volumeOf } from './volume/volume-of.ts';
 
 /** Fields that say which object is meant. */
 const IDENTIFYING_FIELDS: ReadonlySet<string> = new Set(['type', 'kind', 'name', 'id', 'uid', 'ifModifiedIndex']);
@@ -82,6 +85,30 @@ function projectOfCommand(state: ClusterState, command: Command): string | undef
   return command.type.startsWith('project') ? name : volumeProjects(state, command)[0] || undefined;
 }
 
+/** The operation of a command whose type does not tell it. `model/user/audit-operations.ts` lists all. */
+function operationOfValues(command: Command): string | undefined {
+  if (command.type === 'rolloutSet') return `rollout.${command.action}`;
+  if (command.type === 'hostPowerMethod') return `host.${command.method === null ? 'delete' : 'set'}-power-method`;
+  if (command.type !== 'hostSet' || command.cordoned === undefined) return undefined;
+  return command.cordoned ? 'host.cordon' : 'host.uncordon';
+}
+
+/** Names the object that a command gives by its id. After a deletion, nothing else could tell what it was. */
+function aboutOf(state: ClusterState, command: Command): AuditedChange['about'] {
+  if (command.type === 'keyRevoke') {
+    const key = state.table('key').get(command.id);
+    return key && { kind: key.type === 'machine' ? 'key' : key.type, name: key.name ?? key.id, of: key.user };
+  }
+  if (command.type === 'snapshotDelete' || command.type === 'vmRestore') {
+    const snapshot = state.table('snapshot').get('id' in command ? command.id : command.snapshot);
+    return snapshot && { kind: 'snapshot', name: snapshot.name, of: snapshot.vm };
+  }
+  if (command.type.startsWith('backup') && 'of' in command && command.of !== undefined)
+    return { kind: 'backup', name: command.of.backup.slice(0, 8), of: command.of.vm };
+  const owned = command.type.startsWith('volume') && 'uid' in command ? volumeOf(state, command.uid) : undefined;
+  return owned && { kind: 'volume', name: owned.volume.name, of: ownerOf(owned) };
+}
+
 /**
  * Call this before a proposal is applied, and call the result with the outcome. Either step returns undefined if the
  * entry has no line: hosts' own commands, repeated requests, outdated permits (the API must check the request again),
@@ -99,6 +126,8 @@ export function auditLineFor(
   if (fields.length > 1) fields.sort();
   const project = by?.project ?? projectOfCommand(state, command);
   const grant = 'grant' in command ? command.grant : undefined;
+  const isDetailed = inForce(state, 9);
+  const about = isDetailed ? aboutOf(state, command) : undefined;
   return ({ result, objectChanges }) => {
     // Renewed locks and outdated permits get no line.
     if (result.ok ? command.type === 'lockRenew' : isOutdated(result.error)) return undefined;
@@ -114,6 +143,7 @@ export function auditLineFor(
       via: by?.via,
       ip: by?.ip,
       action: isJoin ? 'host.join' : by?.action,
+      operation: isDetailed ? operationOfValues(command) : undefined,
       object: (objectOf(command) ?? by?.object)?.slice(0, 128),
       project,
       policies: by?.policies,
@@ -126,6 +156,7 @@ export function auditLineFor(
       grant: grant === undefined ? undefined : { role: grant.role, project: grant.project },
       disabled: command.type === 'userSet' ? command.disabled : undefined,
       newKey: objectChanges.find(({ object }) => object?.kind === 'key' && object.createdIndex === index)?.name,
+      about,
     };
   };
 }

@@ -1,4 +1,5 @@
 /** Merges the audit lines of all hosts into one stream. */
+
 import { setTimeout } from 'node:timers/promises';
 import type { AuditFilter } from '@n3x/core/api/audit-routes';
 import type { RouteQuery, RouteResult } from '@n3x/core/api/routes';
@@ -6,6 +7,7 @@ import { describeError } from '@n3x/core/base/errors';
 import { isConfined } from '@n3x/core/machine/user/guarded';
 import type { Host } from '@n3x/core/model/host/host';
 import type { AuditLine } from '@n3x/core/model/user/audit';
+import { operationOf } from '@n3x/core/model/user/audit-operations';
 import { byTime } from '../../audit/search.ts';
 import { type AuditCall, catchUp, pageOf } from './audit-hosts.ts';
 
@@ -19,6 +21,10 @@ const POLL_MS = 1_000;
 const POLL_LINES = 1_000;
 /** Number of hosts that are asked at the same time. */
 const HOSTS_AT_ONCE = 16;
+
+function withOperation(line: AuditLine): AuditLine {
+  return line.type === 'change' ? { ...line, operation: operationOf(line) } : line;
+}
 
 /** One reader's position in the logs of all hosts. */
 class Merge {
@@ -105,7 +111,7 @@ class Merge {
       this.#cursors.set(host.id, page.cursor);
       this.#hasMore ||= page.more;
       this.#warn(host, page.warnings.join('; it '));
-      return page.items;
+      return page.items.map(withOperation);
     } catch (error) {
       if (!this.#warned.get(host.id))
         this.#warn(host, `did not answer, so its own lines are missing: ${describeError(error)}`);

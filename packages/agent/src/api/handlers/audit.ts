@@ -1,10 +1,12 @@
 /** Handlers for the audit log. The code that reads the log is loaded by the first request. */
+
 import { pipeline } from 'node:stream/promises';
 import { ACTIONS, actionName } from '@n3x/core/access/actions';
 import type { Route } from '@n3x/core/api/route';
 import { ROUTES, type RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { nearest } from '@n3x/core/base/near-miss';
+import { OPERATIONS } from '@n3x/core/model/user/audit-operations';
 import type { Call } from '../calls/call.ts';
 import { localPage, localProof, proofOf, requireScope } from './audit-hosts.ts';
 
@@ -27,7 +29,8 @@ async function sendLines({ reply }: Pick<Call, 'reply'>, lines: AsyncIterable<un
 function requireAction(action: string): void {
   const ofRoutes = Object.values<Route>(ROUTES).map(({ access }) => actionName(access));
   // Both whole actions, such as `vm.create`, and their first parts, such as `vm`, are valid.
-  const known = new Set([...ACTIONS.keys(), ...ofRoutes, 'host.join'].flatMap((one) => [one, one.replace(/\..*/, '')]));
+  const whole = [...ACTIONS.keys(), ...ofRoutes, ...Object.keys(OPERATIONS), 'host.join'];
+  const known = new Set(whole.flatMap((one) => [one, one.replace(/\..*/, '')]));
   if (known.has(action)) return;
   const near = nearest(action, known);
   const hint = near === undefined ? 'write for example vm.create, or vm' : `did you mean ${near}?`;

@@ -171,10 +171,10 @@ export async function openUpgrade(
   onDenied: (why: N3xError) => void,
 ): Promise<GuestStreams> {
   const timeoutMs = timeoutOf(request.headers);
-  const { params, answer, access } = ROUTES[kind.operation];
+  const { params, answer } = ROUTES[kind.operation];
   const { name } = readInput(params, { name: decode(encodedName(request, kind.operation) ?? '') });
   const caller = callerOf(request);
-  caller.admit(access, { params: { name }, query: undefined, body: undefined });
+  caller.admit(ROUTES[kind.operation], { params: { name }, query: undefined, body: undefined });
   caller.guard(request.socket, onDenied);
   // The object of a host upgrade (an image) may have been created a moment ago through another host, so catch up with
   // the leader first.

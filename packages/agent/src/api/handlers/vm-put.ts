@@ -57,7 +57,7 @@ export async function putVm(call: Call<'putVm'>): Promise<RouteResult<'putVm'>> 
   const before = await call.stateFor('linearizable');
   const command = commandFor(call, before);
   const creates = command.type === 'vmCreate';
-  caller.admit((creates ? ROUTES.createVm : ROUTES.putVm).access, call);
+  caller.admit(creates ? ROUTES.createVm : ROUTES.putVm, call);
   if (!creates && 'power' in command) {
     caller.require({ action: command.power === 'running' ? 'vm.start' : 'vm.stop', name, project: projectOf(name) });
   }

@@ -23,6 +23,7 @@ export interface AuditOptions {
   readonly principal?: string;
   readonly action?: string;
   readonly host?: string;
+  readonly search?: string;
   readonly refused?: true;
   readonly since?: string;
   readonly until?: string;

@@ -25,6 +25,7 @@ export function addAudit(program: Command, terminal: Terminal): void {
     .option('--principal <name>', 'only requests of this user and its keys, of key:NAME, or of socket')
     .option('--action <action>', 'only this action, like vm.create, or all actions on a kind, like vm')
     .option('--host <host>', 'only requests that this host received')
+    .option('--search <words>', 'only lines that have all of these words')
     .option('--refused', 'only refused requests')
     .option('--since <time>', 'only lines since then: a duration like 2h, or a time like 2026-05-01T12:00')
     .option('--until <time>', 'only lines until then')

@@ -7,7 +7,11 @@ const index = z.int().min(0);
 /** The fields of every line. `v` is the version of the format. */
 const common = { v: z.literal(1), time: z.string().max(32) };
 /** Who made the request, and how it was authorised. */
-const requestFields = stampSchema.omit({ checkedAt: true, volumesOf: true, reach: true, follow: true }).shape;
+const requestFields = {
+  ...stampSchema.omit({ checkedAt: true, volumesOf: true, reach: true, follow: true }).shape,
+  /** What was asked for, if `action` permits several things: `host.undrain` under `host.drain`. */
+  operation: shortTextSchema.optional(),
+};
 
 /** The line for a command in the Raft log. */
 const changeSchema = z.object({
@@ -28,6 +32,8 @@ const changeSchema = z.object({
   disabled: z.boolean().optional(),
   /** The id of the key or invitation that the change created. */
   newKey: shortTextSchema.optional(),
+  /** The key, volume, snapshot or backup that the command names by its id, and the user or VM that it belonged to. */
+  about: z.object({ kind: shortTextSchema, name: shortTextSchema, of: shortTextSchema.optional() }).optional(),
 });
 /** What an entry of the Raft log contributes to its line. */
 export type AuditedChange = Omit<z.infer<typeof changeSchema>, 'v' | 'time' | 'type'>;
@@ -67,3 +73,5 @@ export const auditLineSchema = z.discriminatedUnion('type', [
   z.object({ ...common, type: z.literal('lost'), host: shortTextSchema, count: index }),
 ]);
 export type AuditLine = z.infer<typeof auditLineSchema>;
+/** The line of a request: a `change` for a command in the log, or an `access` for any other request. */
+export type RequestLine = Extract<AuditLine, { type: 'change' | 'access' }>;
