@@ -13,6 +13,7 @@ import { hasPartialBackup } from '@n3x/core/machine/backup/gaps';
 import { lastBackupOf } from '@n3x/core/machine/backup/record';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import { guestMtu } from '@n3x/core/machine/network/mtu';
+import { portAddress } from '@n3x/core/machine/network/port-address';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase, effectiveStatus } from '@n3x/core/machine/vm/effective';
 import { assignedMib } from '@n3x/core/machine/volume/room';
@@ -76,7 +77,7 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
     failover: vmFailover(vm.spec),
     hostName: host?.name ?? null,
     liveObstacle: liveObstacle(state, vm) ?? (host?.reachable === false ? 'its host is unreachable' : ''),
-    ports: portsOf(vm),
+    ports: portsOf(vm).map((port) => ({ ...port, address: portAddress(state, host, port) })),
   };
 }
 

@@ -364,6 +364,7 @@ export function vmDetails(vm: ShownVm, paint: Paint, nowMs: number, wide: boolea
       ...interfaceFields(vm),
       ['Shape', shapeText(vm.shape)],
       ['Ports', portsText(vm)],
+      ['Reachable at', vm.ports.flatMap(({ address }) => address ?? []).join(', ')],
       ['Host access', spec.hostAccess && 'it may use the network as its host'],
       ...(wide ? vsockRows(vm) : []),
       ...(vm.guest ? reportFields(vm.guest, wide) : []),

@@ -163,6 +163,8 @@ export const vmViewSchema = vmSchema
         hostPort: z.int(),
         guestPort: z.int(),
         clusterPort: z.int().optional(),
+        /** Where clients connect, like `192.0.2.1:8080`. Absent while that is not known. */
+        address: z.string().optional(),
       }),
     ),
     ...vmDataFields,

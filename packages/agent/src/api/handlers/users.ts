@@ -49,7 +49,8 @@ async function getUser(call: Call<'getUser'>): Promise<RouteResult<'getUser'>> {
 
 /** `POST /v1/users` */
 async function createUser(call: Call<'createUser'>): Promise<RouteResult<'createUser'>> {
-  return await changeUser(call, { type: 'userCreate', name: call.body.name });
+  const answer = await changeUser(call, { type: 'userCreate', name: call.body.name });
+  return answer.changed ? answer : { ...answer, notes: [`user ${call.body.name} exists already`] };
 }
 
 /** `POST /v1/users/:name/settings` */
@@ -75,6 +76,10 @@ async function grantRole(call: Call<'grantRole'>): Promise<RouteResult<'grantRol
 async function revokeRole(call: Call<'revokeRole'>): Promise<RouteResult<'revokeRole'>> {
   const { name } = call.params;
   const answer = await changeUser(call, { type: 'userRevoke', name, grant: call.body });
+  if (!answer.changed) {
+    const held = answer.user.grants.map(grantText).join(' and ');
+    return { ...answer, notes: held === '' ? [] : [`${name} stays ${held}`] };
+  }
   // The remaining grants that still include the rights of the revoked one.
   const covering = answer.user.grants.filter((one) => covers([one], call.body));
   return { ...answer, notes: covering.map((one) => `${name} keeps these rights as ${grantText(one)}`) };

@@ -124,5 +124,6 @@ export async function uploadImage(context: Context, imageUpload: Upload): Promis
   await using file = await open(resolve(context.terminal.cwd, from), 'r').catch(throwUnreadable(from));
   const found = await file.stat();
   if (found.isDirectory()) throw new UsageError(`${from} is a directory: name the file of an image`);
+  if (found.isFile() && found.size === 0) throw new UsageError(`${from} is empty: name the file of an image`);
   return await upload(context, imageUpload, piecesOf(file, from), found.size);
 }

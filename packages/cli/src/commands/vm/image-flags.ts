@@ -100,7 +100,7 @@ export async function uploadFiles(
     }
     await uploadImage(context, { name, from, sha256: hash.digest('hex') }).catch((cause: unknown) => {
       if (!(cause instanceof N3xError) || cause.code !== ERROR_CODES.conflict) throw cause;
-      const hint = `add ${basename(from)} with \`n3xctl image create NAME FILE\`, and give that name in place of the file`;
+      const hint = `give ${image} in place of the file to use that image. Or add ${basename(from)} with \`n3xctl image create NAME FILE\`, and give that name`;
       throw new CommandFailure(cause.code, cause.message, { hint, cause });
     });
     context.note(`note: ${basename(from)} is the image ${name}, which stays until \`n3xctl image delete ${name}\``);
