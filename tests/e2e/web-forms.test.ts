@@ -44,7 +44,7 @@ await t.test('VMs are created and changed', { timeout }, async (t) => {
   t.equal(`${hash}\n`, String(execFileSync('busybox', ['mkpasswd', '-m', 'sha512', password, salt])));
   await me.tick('NixOS');
   for (const [texts, says] of [
-    [{ Name: '-q' }, /would fail.*name: /],
+    [{ Name: '-q' }, /would failName: /],
     [{ Name: 'web' }, /would fail.*web: choose another name/],
     [{ Name: 'app', Memory: ODD }, /would failMemory: /],
     [{ Memory: '60T' }, /with warnings.*memory/],

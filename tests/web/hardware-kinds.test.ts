@@ -37,7 +37,7 @@ await t.test('the changes of somebody else stay', { timeout }, async (t) => {
   await show(me.page, '/vms/web?tab=hardware');
   await me.press('Add port');
   await me.fill({ 'Guest port': 'https' });
-  t.match(await me.dryRun(), /would fail"https" is not/);
+  t.match(await me.dryRun(), /would failGuest port: "https" is not/);
   await me.fill({ 'Guest port': '443', 'Host port': '8443' });
   await me.tick('Now, with a restart');
   t.match(await me.dryRun(), 'restarts');

@@ -6,9 +6,9 @@ import { App } from './frame/app.ts';
 import { Login, noSessionPage } from './frame/door.ts';
 import { handleKeys } from './frame/keys.ts';
 import { handleLinks } from './live/address.ts';
-import { identify } from './live/caller.ts';
+import { identify, watchCaller } from './live/caller.ts';
 import { watchCluster } from './live/cluster.ts';
-import { connect } from './live/connection.ts';
+import { connect, rightsGeneration } from './live/connection.ts';
 import { watchVms } from './live/vms.ts';
 
 const root = document.getElementById('app') ?? document.body;
@@ -19,11 +19,14 @@ addEventListener('hashchange', () => /^#(code|login)=/.test(location.hash) && lo
 async function start(): Promise<void> {
   await openSession();
   await Promise.all([identify(), connect()]);
+  watchCaller();
   watchVms();
   watchCluster();
   handleLinks();
   handleKeys();
-  render(h(App, null), root);
+  const draw = () => render(h(App, null), root);
+  rightsGeneration.listen(draw);
+  draw();
 }
 
 const invitation = IS_HOSTED ? new URLSearchParams(location.hash.slice(1)).get('login') : null;

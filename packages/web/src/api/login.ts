@@ -16,7 +16,8 @@ const REFUSALS: Partial<Record<ErrorCode, string>> = {
  */
 const SEED_KEY = 'n3x-login-seed';
 
-const hex = (bytes: ArrayBuffer) =>
+/** Bytes in hex. */
+export const hex = (bytes: ArrayBuffer) =>
   Array.from(new Uint8Array(bytes), (one) => one.toString(16).padStart(2, '0')).join('');
 
 /** The name in `n3xctl key list`. */

@@ -97,7 +97,7 @@ export async function rotateTarget(name: string): Promise<Form> {
         },
         run: async ({ signal }) => {
           await call('rotateBackupKey', { params: { name }, body: { key: typedPassword(values) } }, signal);
-          return [];
+          return {};
         },
       },
     ],

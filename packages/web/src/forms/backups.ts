@@ -48,7 +48,7 @@ export function restoreBackup({ id, vm, target, atMs }: BackupView): Form {
     intro: `This restores the backup of ${new Date(atMs).toLocaleString()}. It deletes no data.`,
     fields: ({ inPlace }) => [
       ...(exists ? [{ name: 'inPlace', label: `Replace the data of ${vm}`, type: 'check' } as const] : []),
-      ...(inPlace ? [] : [{ ...NAME, initial: exists ? `${localName}-restored` : localName }]),
+      ...(inPlace ? [] : [{ ...NAME, flag: 'as', initial: exists ? `${localName}-restored` : localName }]),
       hostField('to'),
       { name: 'start', label: 'Start it afterwards', type: 'check', initial: 'true' },
     ],

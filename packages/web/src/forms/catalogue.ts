@@ -9,7 +9,7 @@ export { drain, startRollout } from './hosts.ts';
 export { addImage } from './images.ts';
 export { createNetwork } from './networks.ts';
 export { acceptMachine } from './new-machine.ts';
-export { changeRole, createUser } from './users.ts';
+export { changeRole, createLink, createUser } from './users.ts';
 export { switchAvailability } from './vm/availability.ts';
 export { cloneVm, makeTemplate, renameVm } from './vm/clone.ts';
 export { createVm } from './vm/create.ts';

@@ -2,7 +2,7 @@
  * The dialog of every form: its fields, the equivalent commands, a dry run that updates with the input, and the real
  * run.
  */
-import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
+
 import { h } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { problemOf } from '../api/request.ts';
@@ -10,7 +10,9 @@ import { go } from '../live/address.ts';
 import { command } from '../parts/command.ts';
 import { announce, closeDialog, openDialog } from '../parts/dialog.ts';
 import { badge, box, button, notice, prose, type Tone, type View } from '../parts/elements.ts';
-import { type Field, type Form, pause, type RunContext, type Step, type Values } from './form.ts';
+import { type Answer, announceOutcome } from '../parts/outcome.ts';
+import { messageOf } from './field-errors.ts';
+import { type Form, pause, type RunContext, type Step, type Values, warningsOf } from './form.ts';
 import { inputs, valuesOf } from './inputs.ts';
 
 /** Debounce times in ms: from the last keystroke until the commands update, and from then until the dry run. */
@@ -22,42 +24,31 @@ const REFUSALS = ['N3X_INVALID', 'N3X_REFUSED', 'N3X_CONFLICT', 'N3X_NOT_FOUND',
 /** The result of a dry run: its tone, its title, and its lines. */
 type Preview = readonly [Tone, string, ...string[]];
 
-/**
- * Returns the message of an error. n3xctl's messages begin with a flag, which is replaced by the label of its field.
- */
-function messageOf(error: unknown, fields: readonly Field[]): string {
-  if (!(error instanceof UsageError)) return problemOf(error).message;
-  const message = error.message.replace(/^--([a-z-]+)(, in MiB)?: /, (_, flag: string, unit = '') => {
-    const field = fields.find(({ name }) => name.toLowerCase() === flag.replaceAll('-', ''));
-    return field ? `${field.label}${unit}: ` : '';
-  });
-  return [message, error.hint ?? []].flat().join('; ');
-}
-
 async function dryRun(steps: readonly Step[], signal: AbortSignal): Promise<Preview> {
   const findings = [];
   for (const one of steps) findings.push(await one.dryRun(signal));
   const effects = findings.flatMap((one) => one.effects ?? []);
   const warnings = findings.flatMap((one) => one.warnings ?? []);
+  if (findings.every(({ isUnchanged }) => isUnchanged)) return ['quiet', 'Nothing would change', ...warnings];
   return warnings.length > 0
     ? ['warn', 'Possible, with warnings', ...warnings, ...effects]
     : ['good', 'The cluster would accept this', ...effects];
 }
 
 /**
- * Runs the steps whose command lines are not in `done`, and returns their warnings. A finished step without an `undo`
+ * Runs the steps whose command lines are not in `done`, and returns their answers. A finished step without an `undo`
  * is added to `done`. If the cluster refuses a step, the earlier steps that have an `undo` are undone.
  */
-async function runSteps(steps: readonly Step[], done: Set<string>, running: RunContext): Promise<string[]> {
+async function runSteps(steps: readonly Step[], done: Set<string>, running: RunContext): Promise<Answer[]> {
   const remaining = steps.filter(({ line }) => !done.has(line));
   // Dry-run all steps first, so that a mistake in the last one does not waste an upload.
   if (remaining.length > 1) await dryRun(remaining, running.signal);
-  const warnings: string[] = [];
+  const answers: Answer[] = [];
   const undos: NonNullable<Step['undo']>[] = [];
   try {
     for (const one of remaining) {
       running.tell('Waiting for the cluster…');
-      warnings.push(...(await one.run(running)));
+      answers.push(await one.run(running));
       if (one.undo) undos.unshift(one.undo);
       else done.add(one.line);
     }
@@ -65,7 +56,7 @@ async function runSteps(steps: readonly Step[], done: Set<string>, running: RunC
     if (REFUSALS.includes(problemOf(error).code)) for (const undo of undos) await undo();
     throw error;
   }
-  return warnings;
+  return answers;
 }
 
 function FormDialog({ form }: { form: Form }): View {
@@ -84,7 +75,7 @@ function FormDialog({ form }: { form: Form }): View {
   const fields = form.fields(entered).filter((field) => field !== false);
   const values = valuesOf(fields, entered);
   const missing = fields.filter(({ name, required }) => required && !values[name]).map(({ label }) => label);
-  const key = JSON.stringify(values);
+  const key = JSON.stringify([values, file?.size, file?.lastModified]);
   const isBusy = work !== undefined;
 
   useEffect(() => () => closed.abort(), []);
@@ -104,7 +95,7 @@ function FormDialog({ form }: { form: Form }): View {
     if (isBusy) addEventListener('beforeunload', (event) => event.preventDefault(), { signal });
     else
       void preview()
-        .catch((error): Preview => ['bad', 'This would fail', messageOf(error, fields)])
+        .catch((error): Preview => ['bad', 'This would fail', messageOf(error, fields, values)])
         .then((verdict) => signal.aborted || setLastDryRun({ key, verdict }));
     return () => outdated.abort();
   }, [key, isBusy]);
@@ -139,20 +130,19 @@ function FormDialog({ form }: { form: Form }): View {
           return setWork(undefined);
         }
       }
-      const warnings = await runSteps(steps, done, { signal, tell });
+      const answers = await runSteps(steps, done, { signal, tell });
       signal.throwIfAborted();
       closeDialog();
+      const warnings = answers.flatMap(warningsOf);
       // A warning toast stays until it is closed, so use one only if the dry run has not shown all warnings.
-      announce(
-        warnings.every((one) => shownPreview.includes(one)) ? 'good' : 'warn',
-        `${form.title}: accepted`,
-        warnings,
-      );
+      const tone = warnings.every((one) => shownPreview.includes(one)) ? 'good' : 'warn';
+      if (form.show) form.show();
+      else announceOutcome(form.title, answers, tone, warnings);
       if (form.next) go(form.next(values));
     } catch (error) {
       if (signal.aborted)
         announce('warn', `${form.title}: cancelled`, ['What the cluster had already accepted stays.']);
-      setFailure(messageOf(error, fields));
+      setFailure(messageOf(error, fields, values));
       setWork(undefined);
     }
   };

@@ -2,12 +2,14 @@
  * The types and helpers of forms. A form has fields, and steps that follow from their values. Each step is a command of
  * n3xctl with its request.
  */
+
 import type { OperationId, ROUTES, RouteResult } from '@n3x/core/api/routes';
 import { dryRunConsequences } from '@n3x/core/model/consent';
 import type { ClusterEvent } from '@n3x/core/model/event';
 import { messagesOf } from '@n3x/core/model/note';
 import { call, type Input, send } from '../api/client.ts';
 import { ctl } from '../parts/command.ts';
+import type { Answer } from '../parts/outcome.ts';
 
 /** A value and its text. */
 export type Option = readonly [string, string];
@@ -25,6 +27,8 @@ export interface Field {
   readonly rows?: number;
   readonly placeholder?: string;
   readonly hint?: string;
+  /** The flag whose errors are about this field, if it has another name than the field. */
+  readonly flag?: string;
   readonly required?: boolean;
   /** Whether it shares its row with its neighbours. */
   readonly short?: true;
@@ -39,6 +43,8 @@ export type Values = Readonly<Record<string, string>>;
 export interface Findings {
   readonly effects?: readonly string[];
   readonly warnings?: readonly string[];
+  /** Set if the step would change nothing. */
+  readonly isUnchanged?: true;
 }
 
 /** What a running step gets. */
@@ -54,8 +60,7 @@ export interface Step {
   readonly line: string;
   /** Changes nothing. */
   dryRun(signal: AbortSignal): Promise<Findings>;
-  /** Resolves with warnings. */
-  run(running: RunContext): Promise<readonly string[]>;
+  run(running: RunContext): Promise<Answer>;
   /**
    * Undoes the step after a later step was refused. A step without `undo` counts as done, and the next attempt skips
    * it.
@@ -74,6 +79,8 @@ export interface Form {
   fields(entered: Values): readonly (Field | false)[];
   /** Returns the steps for these values. It is also called while required fields are still empty. */
   steps(values: Values, file: File | undefined): readonly Step[] | Promise<readonly Step[]>;
+  /** Shows the result in place of a message, after the form has closed. */
+  readonly show?: () => void;
   /** The page that shows the result. */
   readonly next?: (values: Values) => string;
 }
@@ -101,8 +108,8 @@ export const linesOf = (text = ''): string[] => text.split('\n').flatMap((line) 
 export const checked = (value: string | undefined): true | undefined => (value ? true : undefined);
 
 /** Returns the hints and warnings among the notes of an answer. */
-function warningsOf(answer: unknown): string[] {
-  return messagesOf(Object(answer), 'hint', 'warning');
+export function warningsOf(answer: Answer): string[] {
+  return messagesOf(answer, 'hint', 'warning');
 }
 
 /** The operations that have a dry run. n3xd refuses it for the others, and the form would show that as a failure. */
@@ -123,7 +130,7 @@ export function step<Id extends DryRunnable>(
     dryRun: async (signal) => {
       const answer = await (await send(id, { ...(await input()), dryRun: true }, signal)).json();
       const events: ClusterEvent[] = answer.dryRun.events;
-      if (answer.changed === false) return { effects: ['Nothing would change.'] };
+      if (answer.changed === false) return { isUnchanged: true, warnings: warningsOf(answer) };
       const { effects = events.map(({ about, message }) => `${about.name}: ${message}`), warnings = [] } =
         (await describe?.(answer)) ?? {};
       const harms = dryRunConsequences(answer).map(({ message }) => message);
@@ -132,7 +139,7 @@ export function step<Id extends DryRunnable>(
         warnings: [...new Set([...harms, ...warnings, ...warningsOf(answer)])],
       };
     },
-    run: async ({ signal }) => warningsOf(await call(id, await input(), signal)),
+    run: async ({ signal }) => Object(await call(id, await input(), signal)),
   };
 }
 

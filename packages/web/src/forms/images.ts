@@ -1,4 +1,5 @@
 /** The form that adds an image, and the upload that other forms share. */
+import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import { nameOfFile, parseDigest, urlOf } from '@n3x/cli/sdk/requests/image-source';
 import { nameInProject } from '@n3x/cli/sdk/requests/project-name';
 import type { ImageView } from '@n3x/core/api/image-routes';
@@ -29,10 +30,13 @@ const POLL_MS = 500;
 /** Number of polls after a broken upload, during which the host may still report the cause. */
 const FINAL_POLLS = 6;
 
+/** Characters of a name that leave room for a number after it. */
+const NUMBERED_LENGTH_MAX = 27;
+
 /** The entries of the catalogue. */
 export const CATALOGUE = optionsOf(IMAGE_CATALOGUE.map(({ name }) => name));
 /** The file of an upload. */
-export const FILE: Field = {
+const FILE: Field = {
   name: 'file',
   label: 'File',
   type: 'file',
@@ -71,17 +75,18 @@ async function waitUntilAccepted(
 
 /** `image create NAME FILE`. If the upload breaks or the host refuses the file, no image remains. */
 export function uploadStep(name: string, file: File | undefined, sha256?: string): Step {
-  const input = () =>
-    ({ params: { name }, body: { source: { type: 'upload', sha256: parseDigest(sha256) } } }) as const;
+  const input = () => {
+    if (!file?.size) throw new UsageError('the file is empty: choose another one');
+    return { params: { name }, body: { source: { type: 'upload', sha256: parseDigest(sha256) } } } as const;
+  };
   const effects = [`Upload: ${bytes(file?.size ?? 0)} as the image ${name}. Keep this tab open until it ends.`];
   return {
     ...step(commandLine('image create', [name, `./${file?.name ?? 'FILE'}`], { sha256 }), 'createImage', input, () => ({
       effects,
     })),
     run: async (running) => {
-      if (!file?.size) throw new N3xError('N3X_INVALID', 'the file is empty: choose another one');
-      const { image } = await call('createImage', input());
-      if (image.state === 'ready') return [];
+      const { image, changed } = await call('createImage', input());
+      if (image.state === 'ready' || file === undefined) return { changed };
       const reportSent = (amount: number) =>
         running.tell(`Uploading: ${bytes(amount)} of ${bytes(file.size)}`, amount / file.size);
       try {
@@ -96,9 +101,38 @@ export function uploadStep(name: string, file: File | undefined, sha256?: string
         );
         throw error;
       }
-      return [];
+      return {};
     },
   };
+}
+
+/**
+ * The fields for the image that another form makes of a file. `taken` has the names of the project's images, and
+ * `usable` those that the form could take instead. A file's name says nothing of its content, so the default is to upload.
+ */
+export function uploadFields(
+  { file, reuse }: Values,
+  taken: readonly string[],
+  usable: readonly Option[],
+): (Field | false)[] {
+  const name = file ? nameOfFile(file) : '';
+  const exists = usable.some(([one]) => one === name);
+  const numbered = taken.map((_, at) => `${name.slice(0, NUMBERED_LENGTH_MAX).replace(/-$/, '')}-${at + 2}`);
+  const initial = [name, ...numbered].find((one) => !taken.includes(one));
+  return [
+    FILE,
+    exists && {
+      name: 'reuse',
+      label: `The image ${name} exists already`,
+      type: 'radio',
+      options: [
+        ['', 'Upload the file as another image'],
+        [name, 'Use the existing image'],
+      ],
+    },
+    name !== '' &&
+      !(exists && reuse === name) && { name: 'imageName', label: 'Name of the image', required: true, initial },
+  ];
 }
 
 /** Suggests a name for the image, from its catalogue entry, its file, or the last part of its URL. */

@@ -1,8 +1,11 @@
 /** The user and the user's rights. n3xd decides every request; the page only leaves out what would be refused. */
+
 import type { Whoami } from '@n3x/core/api/user-schemas';
+import { same } from '@n3x/core/machine/state/difference';
 import { call } from '../api/client.ts';
 import { session } from '../api/session.ts';
-import { useWatched } from './reading.ts';
+import { rightsGeneration } from './connection.ts';
+import { useWatched, watch } from './reading.ts';
 
 /** The user. Unknown if n3xd could not tell at the start, for example without a quorum. */
 export let caller: Whoami | undefined;
@@ -10,6 +13,20 @@ export let caller: Whoami | undefined;
 /** Asks n3xd who the user is. */
 export async function identify(): Promise<void> {
   caller = await call('whoami', { timeoutMs: 2000 }).catch(() => undefined);
+}
+
+/** Keeps {@link caller} current. Call it once. Most users see no changes of users, so the clock is a trigger too. */
+export function watchCaller(): void {
+  if (caller?.principal === 'socket') return;
+  watch(
+    (signal) => call('whoami', {}, signal),
+    ['user', 'clock'],
+    ({ data = caller }) => {
+      const isChanged = !same(data?.grants, caller?.grants);
+      caller = data;
+      if (isChanged) rightsGeneration.set(rightsGeneration.value + 1);
+    },
+  );
 }
 
 /** Whether roles limit the user. They do not for the socket, and an unknown user is treated as unlimited. */
@@ -60,13 +77,13 @@ export async function may(action: string, { project, name, anywhere }: Target): 
  */
 export function useMay(action: string, target: Target = {}): boolean {
   const mustAsk = isLimited() && !session.readOnly;
-  const key = JSON.stringify([action, target]);
+  const key = JSON.stringify([action, target, isLimited()]);
   const { data, problem } = useWatched(key, mustAsk ? () => may(action, target) : null, ['user', 'policy']);
   return mustAsk ? (data ?? problem !== undefined) : !session.readOnly;
 }
 
 /** Whether the caller is known to lack a permission. Unlike {@link useMay}, it also suits what a read-only page shows. */
 export function useIsBarred(action: string, target: Target): boolean {
-  const key = JSON.stringify([action, target]);
+  const key = JSON.stringify([action, target, isLimited()]);
   return useWatched(key, isLimited() ? () => may(action, target) : null, ['user', 'policy']).data === false;
 }

@@ -1,4 +1,5 @@
 /** The parts of the cluster that every page shows. */
+
 import type { FollowView } from '@n3x/core/api/follow-routes';
 import type { RolloutView } from '@n3x/core/api/rollout-routes';
 import type { ClusterStatus } from '@n3x/core/api/schemas';
@@ -6,6 +7,7 @@ import type { Situation } from '@n3x/core/api/situation-schemas';
 import { call, LOCAL } from '../api/client.ts';
 import { seesCluster } from './caller.ts';
 import { Cell } from './cell.ts';
+import { rightsGeneration } from './connection.ts';
 import { type Reading, watch } from './reading.ts';
 
 /** The cluster with its hosts. */
@@ -25,7 +27,17 @@ export function watchCluster(): void {
     ['host', 'vm', 'clock'],
     (reading) => situations.set(reading),
   );
-  if (!seesCluster()) return;
+  watchHosts();
+}
+
+function watchHosts(): void {
+  if (!seesCluster()) {
+    const stop = rightsGeneration.listen(() => {
+      stop();
+      watchHosts();
+    });
+    return;
+  }
   // The loss of the quorum changes no object, so the clock is a trigger too.
   watch(
     (signal) => call('getCluster', { query: LOCAL }, signal),

@@ -9,6 +9,8 @@ import { type Change, HEARTBEAT_MS, type Presence, SharedWatch, type WatchMessag
 export const visible = new Cell(!document.hidden);
 /** Grows whenever this tab may have missed changes. It is 0 until the first watch opens. */
 export const watchGeneration = new Cell(0);
+/** Grows whenever the user's roles change. */
+export const rightsGeneration = new Cell(0);
 /** The latest batch of changes. */
 export const changes = new Cell<readonly Change[]>([]);
 /** Why the watch is down. */

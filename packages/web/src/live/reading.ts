@@ -5,7 +5,7 @@ import type { ObjectKind } from '@n3x/core/model/object';
 import { useEffect, useState } from 'preact/hooks';
 import { call, type Input } from '../api/client.ts';
 import { problemOf } from '../api/request.ts';
-import { changes, clock, visible, watchGeneration } from './connection.ts';
+import { changes, clock, rightsGeneration, visible, watchGeneration } from './connection.ts';
 
 /** The last answer, and the failure of the last request. Both are absent during the first request. */
 export interface Reading<T> {
@@ -66,7 +66,14 @@ export function watch<T>(
     const failed = () => last.problem !== undefined && !FINAL_CODES.includes(last.problem.code);
     cleanups.push(
       watchGeneration.listen(refresh),
-      clock.listen(() => (triggers.includes('clock') || failed()) && refresh()),
+      rightsGeneration.listen(() => {
+        last = { data: last.data };
+        refresh();
+      }),
+      // After a refused key, wait until the watch opens again. Each refusal is a line in the audit log.
+      clock.listen(
+        () => last.problem?.code !== 'N3X_UNAUTHENTICATED' && (triggers.includes('clock') || failed()) && refresh(),
+      ),
       changes.listen((batch) => {
         if (batch.some(({ kind, name }) => triggers.includes(kind) || triggers.includes(`${kind}/${name}`))) refresh();
       }),

@@ -14,6 +14,9 @@ const SILENCE_MS = 25_000;
 const BATCH_MS = 100;
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 5000;
+/** Pause in ms after the user was refused, because each refusal is a line in the audit log. */
+const REFUSED_RETRY_MS = 60_000;
+const REFUSALS: readonly ErrorBody['code'][] = ['N3X_UNAUTHENTICATED', 'N3X_FORBIDDEN'];
 
 /** The heartbeat message of a tab. */
 export interface Presence {
@@ -49,6 +52,8 @@ export class SharedWatch {
   #keepTab(tab: MessagePort, token: string): void {
     if (!this.#tabs.has(tab)) {
       this.#token = token;
+      // A new tab may bring a new session, so it does not wait for the next attempt.
+      if (this.#isRefused()) this.#stop();
       if (this.#lastStatus !== undefined) tab.postMessage(this.#lastStatus);
     }
     clearTimeout(this.#tabs.get(tab));
@@ -65,7 +70,14 @@ export class SharedWatch {
   #dropTab(tab: MessagePort): void {
     clearTimeout(this.#tabs.get(tab));
     this.#tabs.delete(tab);
-    if (this.#tabs.size > 0) return;
+    if (this.#tabs.size === 0) this.#stop();
+  }
+
+  #isRefused(): boolean {
+    return this.#lastStatus?.type === 'down' && REFUSALS.includes(this.#lastStatus.problem.code);
+  }
+
+  #stop(): void {
     this.#running?.abort();
     this.#running = undefined;
     this.#lastStatus = undefined;
@@ -83,7 +95,9 @@ export class SharedWatch {
       const problem = await this.#watch(stopped).catch(problemOf);
       if (stopped.aborted) return;
       pauseMs = this.#lastStatus?.type === 'open' ? RETRY_MIN_MS : Math.min(2 * pauseMs, RETRY_MAX_MS);
+      const wasRefused = this.#isRefused();
       this.#broadcast({ type: 'down', problem });
+      if (wasRefused && this.#isRefused()) pauseMs = REFUSED_RETRY_MS;
       await new Promise((resolve) => setTimeout(resolve, pauseMs));
     }
   }

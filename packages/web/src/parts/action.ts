@@ -1,5 +1,6 @@
 /** Buttons that change the cluster. */
-import type { NoteCode, WithNotes } from '@n3x/core/model/note';
+
+import type { NoteCode } from '@n3x/core/model/note';
 import { h } from 'preact';
 import { useState } from 'preact/hooks';
 import { problemOf } from '../api/request.ts';
@@ -7,6 +8,7 @@ import { type Target, useMay } from '../live/caller.ts';
 import { command, ctl } from './command.ts';
 import { announce, closeDialog, openDialog } from './dialog.ts';
 import { box, button, type View } from './elements.ts';
+import { type Answer, announceOutcome } from './outcome.ts';
 import { count, formatNumber, some } from './words.ts';
 
 /** Maximum number of concurrent requests. The browser's other connections stay free for reads. */
@@ -66,15 +68,15 @@ async function runAction(action: Action, option: boolean, progress: (left: numbe
   const waiting = action.names.toReversed();
   const failures: string[] = [];
   const notes: string[] = [];
-  let accepted = 0;
+  const answers: Answer[] = [];
   const worker = async () => {
     for (let name = waiting.pop(); name !== undefined; name = waiting.pop()) {
       progress(waiting.length + 1);
       try {
-        const answer: WithNotes = Object(await action.run(name, option));
+        const answer: Answer = Object(await action.run(name, option));
         const hiddenCode = action.confirm?.foretells;
         notes.push(...(answer.notes ?? []).filter((_, at) => !hiddenCode || answer.noteCodes?.[at] !== hiddenCode));
-        accepted += 1;
+        answers.push(answer);
       } catch (error) {
         const { code, message } = problemOf(error);
         failures.push(action.names.length === 1 ? message : `${name}: ${message}`);
@@ -85,10 +87,10 @@ async function runAction(action: Action, option: boolean, progress: (left: numbe
   await Promise.all(Array.from({ length: PARALLEL }, worker));
   progress(0);
   if (failures.length > 0) {
-    const outcome = accepted === 0 ? 'failed' : `only ${formatNumber(accepted)} accepted`;
+    const outcome = answers.length === 0 ? 'failed' : `only ${formatNumber(answers.length)} accepted`;
     return announce('bad', `${titleOf(action)}: ${outcome}`, failures.slice(0, FAILURES_MAX));
   }
-  announce(notes.length > 0 ? 'warn' : 'good', `${titleOf(action)}: accepted`, notes.slice(0, FAILURES_MAX));
+  announceOutcome(titleOf(action), answers, notes.length > 0 ? 'warn' : 'good', notes.slice(0, FAILURES_MAX));
   action.done?.();
 }
 

@@ -20,21 +20,27 @@ export function ctl(verb: string, ...names: readonly string[]): string {
   return ['n3xctl', ...context, ...project, verb, ...names.map(quoted)].join(' ');
 }
 
-function Command({ line }: { line: string }): View {
+function CopyButton({ text, classes }: { text: string; classes?: string }): View {
   const [label, setLabel] = useState('Copy');
   useEffect(() => {
     const timer = setTimeout(() => setLabel('Copy'), 2000);
     return () => clearTimeout(timer);
   }, [label]);
   const onClick = () =>
-    navigator.clipboard.writeText(line).then(
+    navigator.clipboard.writeText(text).then(
       () => setLabel('Copied'),
       () => setLabel('Cannot copy'),
     );
-  // Wrap each flag in a span, or the browser would break the line inside the flag.
-  const parts = line.split(/(--[a-z-]{1,24})/).map((part, at) => (at % 2 === 0 ? part : h('span', null, part)));
-  return box('command', h('code', null, parts), h('button', { type: 'button', 'aria-live': 'polite', onClick }, label));
+  return h('button', { type: 'button', class: classes, 'aria-live': 'polite', onClick }, label);
 }
 
 /** A command line with a button that copies it. */
-export const command = (line: string): View => h(Command, { line });
+export function command(line: string): View {
+  // Wrap each flag in a span, or the browser would break the line inside the flag.
+  const parts = line.split(/(--[a-z-]{1,24})/).map((part, at) => (at % 2 === 0 ? part : h('span', null, part)));
+  return box('command', h('code', null, parts), h(CopyButton, { text: line }));
+}
+
+/** An address or a link within a text, with a button that copies it. `remark` comes between the two. */
+export const copyable = (text: string, remark = ' '): View =>
+  h('span', { class: 'copyable' }, h('code', null, text), remark, h(CopyButton, { text, classes: 'inline' }));

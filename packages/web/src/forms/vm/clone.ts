@@ -41,7 +41,7 @@ export async function cloneVm(shown: VmView): Promise<Form> {
     submit: 'Clone',
     intro: 'The clone gets its own MACs, addresses and host ports.',
     fields: ({ snapshot }) => [
-      NAME,
+      { ...NAME, flag: 'to' },
       snapshotChoice,
       hostField('host'),
       ...cards,
@@ -116,7 +116,7 @@ export const renameVm = ({ name, project }: VmView): Form => ({
   submit: 'Rename',
   intro: 'A running guest restarts.',
   fields: () => [
-    { ...NAME, label: 'New name' },
+    { ...NAME, label: 'New name', flag: 'to' },
     { name: 'force', label: 'Even if a collection or a policy refers to its name', type: 'check' },
   ],
   steps: ({ name: to = 'NAME', ...values }) => {

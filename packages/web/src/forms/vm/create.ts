@@ -2,7 +2,7 @@
 
 import { UsageError } from '@n3x/cli/sdk/errors/usage-error';
 import { enlargeDisk, withMachine } from '@n3x/cli/sdk/requests/boot';
-import { nameOfFile } from '@n3x/cli/sdk/requests/image-source';
+import { nameInProject } from '@n3x/cli/sdk/requests/project-name';
 import { sendWithFlagErrors, vmRequest } from '@n3x/cli/sdk/requests/vm-request';
 import { filesText } from '@n3x/cli/sdk/texts/guest-text';
 import { localImageName } from '@n3x/core/model/image/image-names';
@@ -19,7 +19,7 @@ import {
   type Step,
   type Values,
 } from '../form.ts';
-import { CATALOGUE, FILE, imageOptions, uploadStep } from '../images.ts';
+import { CATALOGUE, imageOptions, uploadFields, uploadStep } from '../images.ts';
 import { hashPassword, newSalt } from '../password-hash.ts';
 import { networkOptions, otherFields, vmFlags } from './fields.ts';
 
@@ -40,8 +40,13 @@ const HINTS: Values = {
 /** The passwords that can be typed at a guest's login with a US keyboard layout. */
 const TYPABLE = /^[ -~]{1,128}$/;
 
-/** The fields that choose what the VM is made from. `from` is one of `SOURCES`. */
-function sourceFields({ from = 'image', ...entered }: Values, disks: Option[], isos: Option[]): (Field | false)[] {
+/** The fields that choose what the VM is made from. `from` is one of `SOURCES`, and `taken` has the names of all images. */
+function sourceFields(
+  { from = 'image', ...entered }: Values,
+  disks: Option[],
+  isos: Option[],
+  taken: string[],
+): (Field | false)[] {
   const pick = (label: string, known: Option[]): Field => ({
     name: from,
     label,
@@ -53,7 +58,7 @@ function sourceFields({ from = 'image', ...entered }: Values, disks: Option[], i
     from === 'image' &&
       pick('Disk image', [...disks, ...CATALOGUE.map(([name]): Option => [name, `${name} (download)`])]),
     from === 'iso' && pick('Installer', isos),
-    from !== 'flake' && entered[from] === OTHER && FILE,
+    ...(from !== 'flake' && entered[from] === OTHER ? uploadFields(entered, taken, from === 'iso' ? isos : disks) : []),
     from === 'iso' && {
       name: 'os',
       label: 'System',
@@ -95,6 +100,7 @@ function guestFields(
     {
       name: 'link',
       label: 'Network',
+      ...(link !== OTHER && { flag: 'net' }),
       options: [...networks, ['none', 'None'], [OTHER, 'Other…']],
       initial: home,
       hint: 'The tab Hardware changes it later, and adds further networks.',
@@ -139,7 +145,7 @@ function createStep(name: string, flags: Flags, values: Values, inProject: (imag
         boot: 'disk',
         ...(flags.image && { disk: flags.disk ?? '10G', cloudInit: flags.cloudInit ?? 'on' }),
       };
-      const body = await requestOf(values.file ? { ...flags, ...emptyDiskFlags } : flags);
+      const body = await requestOf(values.imageName ? { ...flags, ...emptyDiskFlags } : flags);
       const {
         vm,
         notes = [],
@@ -158,7 +164,8 @@ function createStep(name: string, flags: Flags, values: Values, inProject: (imag
     },
     run: async ({ signal }) => {
       const body = await requestOf(flags);
-      return (await sendWithFlagErrors(body, () => call('createVm', { body }, signal))).notes ?? [];
+      // Without their codes, all notes are shown.
+      return { notes: (await sendWithFlagErrors(body, () => call('createVm', { body }, signal))).notes };
     },
   };
 }
@@ -185,11 +192,14 @@ export async function createVm(): Promise<Form> {
     fields: (entered) => {
       const { from } = entered;
       const known = (type: 'disk' | 'iso') => imageOptions(images.items, project.of(entered), type);
+      const imageNames = images.items
+        .filter((one) => one.project === project.of(entered))
+        .map(({ name }) => nameInProject(name));
       const start: Field = { name: 'start', label: 'Start it now', type: 'check', initial: 'true' };
       const mainFields = [
         NAME,
         project.field,
-        ...sourceFields(entered, known('disk'), known('iso')),
+        ...sourceFields(entered, known('disk'), known('iso'), imageNames),
         ...guestFields(entered, networks, home),
         start,
       ];
@@ -201,10 +211,10 @@ export async function createVm(): Promise<Form> {
     steps: async (values, file) => {
       const { from = 'image', link = OTHER, sshKey, start } = values;
       const inProject = (image: string) => project.named(values, image);
-      const uploaded = values.file && nameOfFile(values.file);
+      const uploaded = values.imageName;
       // The name of the image or flake: that of the uploaded file, or the chosen one, or a placeholder while there is
       // none.
-      const source = uploaded ?? (values[from] === OTHER ? undefined : values[from]) ?? from.toUpperCase();
+      const source = uploaded ?? (values[from] === OTHER ? values.reuse : values[from]) ?? from.toUpperCase();
       const flags = {
         ...vmFlags({ ...values, [from]: source, ...(link !== OTHER && link !== 'user' && { net: link }) }),
         // Without `--no-ssh`, the displayed n3xctl command would add the keys of its caller.

@@ -15,6 +15,7 @@ import { LOCAL } from '../../api/client.ts';
 import type { List, Part } from '../../forms/catalogue.ts';
 import { asWanted, wantedPorts } from '../../forms/vm/wanted.ts';
 import { useRead } from '../../live/reading.ts';
+import { copyable } from '../../parts/command.ts';
 import { box, card, code, dim, link, notice, prose, type View } from '../../parts/elements.ts';
 import { objectLink } from '../../parts/objects.ts';
 import { actionColumn, table } from '../../parts/table.ts';
@@ -221,12 +222,14 @@ function portsSection(vm: VmView, { forwards }: InlineSource): View {
       ? `${kind} ${clusterPort} of the virtual IP`
       : `${hostPort === undefined ? `A free ${kind}` : `${kind} ${hostPort}`} of ${vm.hostName ?? 'its host'}`;
     const isAutomatic = !clusterPort && forwards[at]?.hostPort === undefined;
+    const present = vm.ports.find((old) => portText(old) === portText(one));
     return [
       portText(one),
       withDetails(
         `${outerPortText} leads to port ${guestPort} of the guest`,
+        present?.address && copyable(present.address),
         isAutomatic && 'chosen by n3x',
-        !vm.ports.some((old) => portText(old) === portText(one)) && 'from the next start',
+        present === undefined && 'from the next start',
       ),
       [updateButton(vm, 'Edit', about, (forms) => forms.editPort(vm, at)), removeButton(vm, 'forward', at, about)],
     ];

@@ -28,6 +28,8 @@ function userActions(user: User): View {
       target: { anywhere: true },
       form: (forms) => forms.changeRole(user),
     }),
+    !user.disabled &&
+      formButton({ label: 'Login link', needs: 'user.invite', form: (forms) => forms.createLink(user) }),
     action({
       label: disabled ? 'Disable' : 'Enable',
       needs: 'user.set',
@@ -56,7 +58,10 @@ function Keys(): View {
       id: (one) => one.id,
       empty: empty('No keys yet'),
       columns: [
-        { head: 'Key', cell: (one) => [one.name ?? code(one.id), one.id === caller?.key?.id && dim(' (this page)')] },
+        {
+          head: 'Key',
+          cell: (one) => [one.name && `${one.name} `, code(one.id), one.id === caller?.key?.id && dim(' (this page)')],
+        },
         { head: 'State', cell: ({ state }) => badge(state === 'valid' ? 'good' : 'quiet', state) },
         { head: 'Type', cell: (one) => one.type },
         { head: 'User', cell: (one) => one.user },
@@ -92,11 +97,7 @@ export function UsersPage(): View {
       long: false,
       id: (one) => one.name,
       text: (one) => roles(one.grants),
-      empty: empty(
-        'No users yet',
-        'Users reach the cluster from their own computers.',
-        ctl('user invite ops --role admin'),
-      ),
+      empty: empty('No users yet', 'Users reach the cluster from their own computers.'),
       columns: [
         { head: 'Name', cell: (one) => one.name, sort: (one) => one.name },
         { head: 'State', cell: (one) => (one.disabled ? badge('quiet', 'disabled') : badge('good', 'enabled')) },

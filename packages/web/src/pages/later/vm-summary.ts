@@ -1,4 +1,5 @@
 /** The summary card on the page of a VM: addresses, consoles, last backup, snapshots, high availability and memory. */
+
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import { portText } from '@n3x/cli/sdk/texts/attachment-text';
 import type { GuestReport } from '@n3x/core/api/guest-routes';
@@ -9,6 +10,7 @@ import { hasScreen } from '@n3x/core/model/vm/screen';
 import { h } from 'preact';
 import { LOCAL } from '../../api/client.ts';
 import { useRead } from '../../live/reading.ts';
+import { copyable } from '../../parts/command.ts';
 import { age, badge, box, dim, link, meter, type View } from '../../parts/elements.ts';
 import { bytes } from '../../parts/words.ts';
 import { formButton } from '../form-button.ts';
@@ -27,12 +29,16 @@ const BEHIND_NAT = /^(?:10\.0\.2\.|fec0:)/;
 const REPORTED_MAX = 2;
 
 const tabLink = ({ name }: VmView, which: string, text: View) => link(`/vms/${name}?tab=${which}`, text);
-const nonBreakingPortText = (port: VmView['ports'][number]) => portText(port).replaceAll(' ', '\u00a0');
 const dimLine = (...children: View[]) => box('dim', ...children);
+
+function portLine(port: VmView['ports'][number]): View {
+  const inner = ` →\u00a0${port.guestPort}${port.protocol === 'udp' ? '/udp' : ''} `;
+  return dimLine(port.address ? copyable(port.address, inner) : portText(port));
+}
 
 /** Shows the addresses that the cluster knows, or else those that the guest reports, and then the forwarded ports. */
 function addresses({ vm, guest }: SummaryProps): View {
-  const { spec, ports, hostName } = vm;
+  const { spec, ports } = vm;
   const networkCards = spec.source.kind === 'inline' ? spec.source.interfaces : undefined;
   const hasOnlyNat = networkCards?.every(({ type }) => type === 'user') === true;
   const known = addressTexts(vm);
@@ -44,8 +50,7 @@ function addresses({ vm, guest }: SummaryProps): View {
   return [
     shown.length === 0 ? box('', noAddressText) : shown.map((address) => box('', h('code', null, address))),
     known.length === 0 && shown.length > 0 && dimLine('reported by the guest'),
-    ports.length > 0 &&
-      dimLine(`Ports${hostName ? ` of ${hostName}` : ''}: ${ports.map(nonBreakingPortText).join(', ')}`),
+    ports.map(portLine),
     hasOnlyNat && ports.length === 0 && box('', tabLink(vm, 'hardware', 'Add a network or a port')),
   ];
 }
