@@ -66,7 +66,9 @@ async function byPage(t: Test, me: Person, enter: () => Promise<unknown>): Promi
   const said = saidIn(await response.json());
   const plain = (text: string) => text.replace(/[`"]/g, '').toLowerCase();
   const shown = plain(await me.dryRun());
-  for (const { code, message } of said) t.match(shown, plain(message), `the page shows ${code}`);
+  // The form has a field for this flag, so its errors name that.
+  for (const { code, message } of said)
+    t.match(shown, plain(message).replace('--cloud-init', 'cloud-init'), `the page shows ${code}`);
   await me.press('Cancel', 'dialog');
   return said;
 }

@@ -51,12 +51,12 @@ export function messageOf(error: unknown, fields: readonly Field[], values: Valu
   if (error instanceof UsageError) return usageText(error, fields, values);
   const { message, details } = problemOf(error);
   const issues: readonly { path: string; message: string }[] = Array.isArray(details?.issues) ? details.issues : [];
-  const texts = issues.map((issue) => {
-    const [field] = issue.path
+  const texts = issues.flatMap((issue) => {
+    const field = issue.path
       .split('.')
-      .toReversed()
-      .flatMap((part) => fieldFor(part, fields) ?? []);
-    return [field?.label ?? issue.path, issue.message].filter(Boolean).join(': ');
+      .flatMap((part) => fieldFor(part, fields) ?? [])
+      .at(-1);
+    return field ? `${field.label}: ${issue.message}` : [];
   });
-  return withLabels(texts.join('; ') || message, fields);
+  return withLabels(texts.length > 0 && texts.length === issues.length ? texts.join('; ') : message, fields);
 }
