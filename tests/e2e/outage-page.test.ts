@@ -107,11 +107,7 @@ await t.test('without a quorum the page says so for good, and Events has the rea
   await cluster.host(2).kill('SIGKILL');
   const frozenMs = await seen(true);
   await me.sees('main', /VMs running0 of 3/);
-  await look(
-    'no-quorum-first',
-    '/',
-    /No quorum: n2 reaches 1 of 3 voters\. Nothing can change until n1 or n3 is back/,
-  );
+  await look('no-quorum-first', '/', /No quorum: n2 reaches 1 of 3 voters\. Nothing can change until n1 or n3 is back/);
   await look('no-quorum-vm', '/vms/cache', /cache is frozen, and resumes when the quorum is back/);
   await me.sees('[role=alert]', /No quorum: n2 reaches 1 of 3.*accepts no logins/);
   const [thawedMs] = await Promise.all([seen(false), cluster.host(2).start()]);

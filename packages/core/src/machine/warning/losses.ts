@@ -5,7 +5,7 @@
 
 import { firstFew } from '../../base/first-few.ts';
 import { utcText } from '../../base/utc-text.ts';
-import { givesName } from '../../model/event.ts';
+import { type ClusterEvent, givesName } from '../../model/event.ts';
 import { FROZEN } from '../../model/vm/frozen.ts';
 import { NOT_STOPPED } from '../../model/vm/ignored-stop.ts';
 import type { StoredVolume } from '../../model/volume/volume.ts';
@@ -94,20 +94,26 @@ function staysRolledBack(state: ClusterState, name: string): boolean {
   return vm?.revision?.restores !== undefined && !isFollowed;
 }
 
-/** Returns a warning for the newest harmful event of each reason and object, within a day of `wallMs`. */
+/** Whether an event is still a warning. */
+function isRecent({ reason, severity, atMs, recordedAtMs }: ClusterEvent, wallMs: number): boolean {
+  if (severity === 'info') return false;
+  if (recordedAtMs !== undefined) return Math.abs(wallMs - recordedAtMs) < OUTAGE_WARNING_MS;
+  // The last release recorded a freeze without its length.
+  return reason !== FROZEN && Math.abs(wallMs - atMs) < EVENT_WARNING_MS;
+}
+
+/** Returns a warning for the newest harmful event of each reason and object, while that is recent. */
 export function harmfulEvents(state: ClusterState, wallMs: number): Loss[] {
   const newest = new Map<string, Loss>();
-  for (const { about, reason, message, atMs, recordedAtMs, index, severity } of state.events()) {
+  for (const event of state.events()) {
+    const { about, reason, message, atMs, index } = event;
     const code = EVENT_CODES.get(reason);
     const { kind, name } = about;
     // Earlier events with this name were about another VM.
     if (kind === 'vm' && givesName(reason)) for (const one of EVENT_CODES.values()) newest.delete(`${one} ${name}`);
     // The guest that did not stop has ended since.
     if (kind === 'vm' && AFTER_END.has(reason)) newest.delete(`${NOT_STOPPED} ${name}`);
-    if (code === undefined || severity === 'info') continue;
-    // The last release recorded a freeze without its length.
-    if (reason === FROZEN && recordedAtMs === undefined) continue;
-    if (Math.abs(wallMs - (recordedAtMs ?? atMs)) >= (recordedAtMs ? OUTAGE_WARNING_MS : EVENT_WARNING_MS)) continue;
+    if (code === undefined || !isRecent(event, wallMs)) continue;
     if (kind !== 'cluster' && kind !== 'host' && (kind !== 'vm' || state.vm(name) === undefined)) continue;
     if (code === 'UpdateRolledBack' && !staysRolledBack(state, name)) continue;
     // Each event has its own topic, so that a channel also notifies of a second event. But a drain asks a guest again
