@@ -60,7 +60,7 @@ const STORED: Readonly<Record<string, string>> = {
 };
 
 /** Files that only lay a text out. */
-const SHOWN = ['web/src/parts/page.ts', 'pages/vm/detail.ts', 'pages/vm/placement.ts'];
+const SHOWN = ['pages/vm/placement.ts'];
 
 const MESSAGE = String.raw`(?:\b(?:message|problem|problems\[\w+\]|reason|summary|why)|describeError\(\w+\))`;
 const METHOD = '(?:includes|startsWith|endsWith|indexOf|match|matchAll|search|split)';

@@ -1,12 +1,14 @@
 /** Asks every route with every role, and looks for planted secrets, passwords, user-data and console output. */
 import { request } from 'node:http';
 import type { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import { HIDDEN } from '@n3x/core/base/hidden';
 import { ROLE_NAMES, type RoleName } from '@n3x/core/model/user/role';
 import { VM_FIELDS } from '@n3x/core/model/vm/fields/table';
 import t from 'tap';
+import { REQUESTS_PER_SECOND } from './authenticator.ts';
 import { imageSpec, MARKERS, type Marker, marked, markersIn, moduleSpec } from './test-markers.ts';
 import { requestFor, type Stored } from './test-routes.ts';
 
@@ -60,7 +62,7 @@ const ROWS: Readonly<Record<string, string>> = {
     getVmUsage getVmUsageHistory getVolume grantRole growVolume handOver importVm initCluster inviteSelf inviteUser
     joinCluster leaveCluster listBackupFiles listBackupJobs listBackupSchedules listBackupTargets listBackups
     listChannels listDevices listFollows listFound listGaps listGenerations listHostDevices listHosts listImages listKeys
-    listLinkProfiles listLocks listNetworks listOrphans listPolicies listPools listRoles listSecrets listSnapshots
+    listLinkProfiles listLocks listNetworks listOrphans listPolicies listPools listRoles listSecrets listSituations listSnapshots
     listTokens listUsers listVolumes login logout mapDevice moveVolume openImageUpload openVmImport openVmScreen
     openVmTunnel pauseFollow pauseRollout placeVm planRebalance planSet planVm powerOffHost pruneBackupTarget
     rebalanceCluster rebootHost recreateVolumes rejectMachine rekeyHost releaseLock releaseVm removeBackupSchedule
@@ -189,6 +191,8 @@ t.test('no role gets a value that it may not have', async (t) => {
       for (const { path, body } of requestsFor(id, route, lab.stored, key)) {
         text += await ask(lab.remote, route, path, body, headers);
         reset();
+        // A fast machine would exceed the rate of one key.
+        if (name === 'neighbour') await sleep(1000 / REQUESTS_PER_SECOND);
       }
       const found = markersIn(text);
       for (const marker of found) {

@@ -67,7 +67,8 @@ t.test('from now on, and the same form as a list', async (t) => {
   await call(socket, 'POST', '/v1/vms', { name: 'web', spec: FLAKE_SPEC });
   const [made] = await take(lines, 1);
   t.match(made, { type: /^changed$/, index: 2, kind: 'vm', name: 'web', object: { phase: 'pending', hostName: null } });
-  const listed = (await call(socket, 'GET', '/v1/vms/web')).json;
+  // A situation depends on the time and on other objects, so a watch has none.
+  const { situation: _, ...listed } = Object((await call(socket, 'GET', '/v1/vms/web')).json);
   t.same(made?.object, listed);
   cluster.assign('web', 1);
   t.match(await take(lines, 1), [{ object: { hostName: 'n1' } }]);

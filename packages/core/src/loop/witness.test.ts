@@ -29,7 +29,7 @@ function witnessOf(lab: DataCluster, hostId: number) {
   return { witness, tick, told };
 }
 
-const db = (fields: object) => [{ name: 'db', managed: { uid: 'uid-db' }, ...fields }] as unknown as ObservedVm[];
+const db = (fields: object) => [{ name: 'db', ready: false, managed: { uid: 'uid-db' }, ...fields } as ObservedVm];
 
 t.test('an outage and its freeze are told once, with their times', async (t) => {
   const lab = new DataCluster();

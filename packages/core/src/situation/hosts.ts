@@ -29,7 +29,7 @@ export function absenceOf(host: Host, { name: self, leaderId }: Standpoint): Cau
   });
   if (membership === 'lost') return cause('HostLost', 'error', 'was lost when the cluster was recovered');
   if (reachable || membership === 'joining') return undefined;
-  if (trouble !== undefined) return cause('HostBehind', 'error', 'answers, but does not keep up with the cluster');
+  if (trouble !== undefined) return cause('HostBehind', 'error', 'does not keep up with the cluster');
   if (shutdownIndex !== undefined) return cause('HostOff', 'warning', 'was shut down cleanly');
   if (restarting?.cause === 'switch') return cause('HostRestarting', 'info', 'is activating another system');
   if (restarting && restarting.cause === undefined) return cause('HostRestarting', 'info', 'is restarting n3xd');

@@ -49,8 +49,8 @@ export function takenAtMs(state: ClusterState, vm: Vm, host: Host): number | und
 
 /** The failover to a replica of a VM that loses its host at `atMs`, or has none by then. */
 function replicaStart(state: ClusterState, vm: Vm, atMs: number): Start | undefined {
-  const failover = automaticFailover(state, vm, atMs);
-  return failover && { atMs: atMs + (failover.wait?.leftMs ?? 0), snapshot: failover.snapshot };
+  const { snapshot, wait } = automaticFailover(state, vm, atMs) ?? {};
+  return snapshot === undefined ? undefined : { atMs: atMs + (wait?.leftMs ?? 0), snapshot };
 }
 
 /** The first step of each VM that n3x will move by itself: it loses its host, or takes its replica. */

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { DataCluster } from '../machine/snapshot/test-cluster.ts';
+import type { Host } from '../model/host/host.ts';
 import type { VmSpecInput } from '../model/vm/vm.ts';
 import { explainPlacement } from '../scheduler/explain.ts';
 import { type Standpoint, situationOfVm, situationsOf } from './situations.ts';
@@ -51,6 +52,21 @@ t.test('a replica that is too old needs consent', async (t) => {
   t.has(ofDb(), { next: { message: 'db waits for n1' } });
   lab.lose();
   t.has(ofDb(), { detail: 'Its replica is older than the loss that it allows.', actions: [{ name: 'acceptLoss' }] });
+});
+
+t.test('a host that is heard, shuts down or is off says so', async (t) => {
+  const { lab, all } = scene({});
+  const told = (fields: Partial<Host>) => {
+    for (const host of lab.state.hosts()) if (host.id === 3) lab.state.put({ ...host, trouble: undefined, ...fields });
+    return all().map(({ fact, detail = '' }) => `${fact}. ${detail}`)[0];
+  };
+  t.match(
+    told({ reachable: false, trouble: 'load' }),
+    /^n3 does not keep up with the cluster\. It answers, but is overloaded/,
+  );
+  t.match(told({ trouble: 'link' }), /its link is slow.*n3xctl doctor/);
+  t.equal(told({ shutdownIndex: 5 }), 'n3 was shut down cleanly. ');
+  t.equal(told({ reachable: true }), 'n3 is shutting down. ');
 });
 
 t.test('without a leader, nothing is promised', async (t) => {

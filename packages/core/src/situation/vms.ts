@@ -28,6 +28,8 @@ const SEVERITIES: Partial<Record<VmPhase, Situation['severity']>> = {
 /** With these reasons, the VM lacks something in any phase. */
 const LACKS: ReadonlySet<string> = new Set([DEVICE_MISSING, KEYS_PENDING, VOLUMES_DIFFER]);
 
+const BUILD_FAILURES: ReadonlySet<string> = new Set(['BuildFailed', 'BuildTimedOut', 'BuildKilled']);
+
 /** The host on which a VM runs, or on which it has left the data that it needs. */
 export function hostOf(state: ClusterState, vm: Vm): Host | undefined {
   if (vm.assignment !== null) return state.host(vm.assignment.hostId);
@@ -120,7 +122,7 @@ export function vmSituation(state: ClusterState, vm: Vm, standpoint: Standpoint,
     return { ...outage, actions: [...outage.actions, ...hostRemedies(host)] };
   const { phase, reason, message, sinceMs } = effectiveStatus(vm, state.host(vm.assignment?.hostId));
   if (message === '') return undefined;
-  const log = phase === 'building' || reason.includes('Build') ? 'buildLog' : 'consoleLog';
+  const log = phase === 'building' || BUILD_FAILURES.has(reason) ? 'buildLog' : 'consoleLog';
   const hasLog = phase === 'building' || SEVERITIES[phase] === 'error';
   return {
     kind: 'vm',

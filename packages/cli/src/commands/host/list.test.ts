@@ -92,9 +92,6 @@ t.test('lists and the status name why a host is away', async (t) => {
     rows.map((row) => row.split(/ {2,}/)[1]),
     ['slow disk', 'bad link', 'shutting down', 'off', 'up', 'up', 'overloaded'],
   );
-  t.match(await ctl('host', 'show', 'n7'), /^Cause: +n7 answers, but is overloaded/m);
-  t.match(await ctl('host', 'show', 'n2'), /^Cause: +n2 answers, but .*its link is slow.*n3xctl doctor/m);
   t.match(await ctl('host', 'show', 'n5'), /^Longer lease: +it activates another system/m);
-  t.match(await ctl('cluster', 'status'), /^Host: +n1 answers, but its disk.*\n.*\n.*\nHost: +n4 was shut down/m);
   t.match(workOf({ host: hosts }), { length: 1, 0: { name: 'n3', work: 'shutting down' } });
 });

@@ -121,11 +121,12 @@ function backupStatus(state: ClusterState, vm: Vm, wallMs: number): Copy | undef
     })
     .sort(oldestFirst);
   // No schedule repeats a backup that a user has asked for, so its failure is a warning only for a while.
-  const failure = failuresOf(vm).find(
-    ({ target, atMs }) =>
-      schedules.some(({ settings }) => settings.target === target) ||
-      (state.table('backuptarget').get(target) !== undefined && Math.abs(wallMs - atMs) < OVERDUE_HOURS * 3_600_000),
-  );
+  const failure =
+    failuresOf(vm).find(({ target }) => schedules.some(({ settings }) => settings.target === target)) ??
+    failuresOf(vm).find(
+      ({ target, atMs }) =>
+        state.table('backuptarget').get(target) && Math.abs(wallMs - atMs) < OVERDUE_HOURS * 3_600_000,
+    );
   const failureText = failure && `its backup to ${failure.target} failed: ${failure.message}`;
   if (worst === undefined && failureText !== undefined)
     return { ...newest, problem: { code: 'BackupFailed', message: failureText } };
