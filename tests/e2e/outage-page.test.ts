@@ -67,7 +67,7 @@ async function look(name: string, path: string, answer: RegExp): Promise<void> {
   }
   const words = await page.evaluate(`{
     const copy = document.querySelector('main').cloneNode(true);
-    for (const code of copy.querySelectorAll('code, pre')) code.remove();
+    for (const code of copy.querySelectorAll('.command, pre')) code.remove();
     copy.textContent }`);
   t.notMatch(words, /`|\s--[a-z]/, `${name} has no flag and no backtick`);
 }
@@ -124,9 +124,26 @@ await t.test('without a quorum the page says so for good, and Events has the rea
   const errorMs = (told[5]?.atMs ?? 0) - (told[2]?.atMs ?? 0) - (thawedMs - frozenMs);
   t.ok(Math.abs(errorMs) < 1_000, `the length of the freeze differs by ${errorMs} ms from that of the process`);
   await show(page, '/events');
-  await me.sees('tr', /QuorumLost.*no quorum for \d+s.*n2 did not reach n3/);
+  await me.sees('tr', /QuorumLost.*no quorum for \d+s.*n2 did not reach n1, n3/);
   await until('the channel has both', PATIENCE_MS, async () =>
     ['QuorumWasLost', 'VmWasFrozen'].every((code) => messages.join().includes(code)),
   );
   t.same(me.errors, []);
+});
+
+await t.test('a frozen guest that another host has replaced is not said to resume', async (t) => {
+  await cluster.host(0).start();
+  await ctl('vm create spare --memory 64M --no-ssh --wait --prefer name=n3:1000');
+  t.equal((await n2.vm('spare')).hostName, 'n3');
+  await cluster.host(2).kill('SIGKILL');
+  await until('spare has failed over', PATIENCE_MS, async () =>
+    ['n1', 'n2'].includes((await n2.vm('spare')).hostName ?? ''),
+  );
+  await cluster.host(2).start();
+  const told = await until('the history has its freeze', PATIENCE_MS, async () => {
+    const all = await n2.items<ClusterEvent>(['events']);
+    const late = all.filter(({ recordedAtMs, about }) => recordedAtMs && about.name === 'spare');
+    return late.length > 0 && late.map(({ message }) => message).join('; ');
+  });
+  t.match(told, /^it was frozen for \d+s, .* and did not resume there$/);
 });

@@ -66,9 +66,11 @@ async function byPage(t: Test, me: Person, enter: () => Promise<unknown>): Promi
   const said = saidIn(await response.json());
   const plain = (text: string) => text.replace(/[`"]/g, '').toLowerCase();
   const shown = plain(await me.dryRun());
-  // The form has a field for this flag, so its errors name that.
-  for (const { code, message } of said)
-    t.match(shown, plain(message).replace('--cloud-init', 'cloud-init'), `the page shows ${code}`);
+  // The page has its own names for flags, and a button for a command with flags.
+  for (const { code, message } of said) {
+    for (const part of message.split(/`[^`]*--[^`]*`|--failover \w+|--[\w-]+/))
+      t.match(shown, plain(part), `the page shows ${code}`);
+  }
   await me.press('Cancel', 'dialog');
   return said;
 }

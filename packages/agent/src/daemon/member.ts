@@ -29,6 +29,7 @@ import type { AuditLog } from '../audit/audit-log.ts';
 import type { ChangeRecorder } from '../audit/change-recorder.ts';
 import { storedPosition } from '../audit/stored-position.ts';
 import { BackupDriver } from '../backups/backup-driver.ts';
+import { bootId } from '../base/boot-clock.ts';
 import { exec } from '../base/exec.ts';
 import type { MemberView } from '../base/mark.ts';
 import type { SendOwnRequest } from '../base/own-request.ts';
@@ -166,7 +167,11 @@ export class Member {
   #superseded = false;
 
   private constructor(
-    components: MemberComponents & { readonly recorder: ChangeRecorder; readonly netboot: BootServer | undefined },
+    components: MemberComponents & {
+      readonly recorder: ChangeRecorder;
+      readonly netboot: BootServer | undefined;
+      readonly machineBootId: string;
+    },
     membership: ClusterMembership,
     stored: StoredState,
     transport: Libp2pTransport,
@@ -253,6 +258,7 @@ export class Member {
         ...config.raft,
         hostId: membership.hostId,
         bootId: randomBytes(6).toString('hex'),
+        machineBootId: components.machineBootId,
         bootstrapPeers: membership.peers,
         ...(fencedUntilMs === undefined ? {} : { fencedUntilMs }),
       },
@@ -446,9 +452,16 @@ export class Member {
     });
     // The boot server calls its callback only after it has started, and by then the member below exists.
     const netboot = await createBootServer(components, membership.hostId, () => newMember);
+    const machineBootId = await bootId();
     // From here to the start of the loop, nothing may wait for I/O: messages would arrive too early.
     await transport.start();
-    const newMember: Member = new Member({ ...components, recorder, netboot }, membership, stored, transport, contacts);
+    const newMember: Member = new Member(
+      { ...components, recorder, netboot, machineBootId },
+      membership,
+      stored,
+      transport,
+      contacts,
+    );
     member = newMember;
     await netboot?.start();
     await member.#tunnels.start();

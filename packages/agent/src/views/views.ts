@@ -14,6 +14,7 @@ import { lastBackupOf } from '@n3x/core/machine/backup/record';
 import { liveObstacle } from '@n3x/core/machine/move/obstacles';
 import { guestMtu } from '@n3x/core/machine/network/mtu';
 import { portAddress } from '@n3x/core/machine/network/port-address';
+import { dataHostId } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import { effectivePhase, effectiveStatus } from '@n3x/core/machine/vm/effective';
 import { assignedMib } from '@n3x/core/machine/volume/room';
@@ -59,7 +60,9 @@ export function vmView(state: ClusterState, vm: Vm): VmView {
   } = vm;
   const pending = pendingView(state, vm);
   const standby = standbyView(state, vm);
-  const activities = activitiesOf(state, vm);
+  // A snapshot that was asked of a lost host is no work in progress.
+  const isCutOff = state.host(dataHostId(vm))?.reachable === false;
+  const activities = activitiesOf(state, vm).filter(({ kind }) => !(isCutOff && kind === 'snapshot'));
   const movingTo = state.host(moveTargetId(vm))?.name;
   const movingToField = movingTo === undefined ? {} : { movingTo };
   return {

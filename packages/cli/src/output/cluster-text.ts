@@ -116,7 +116,7 @@ export function clusterText(
     ['Address', cluster.settings.address || undefined],
     ['nixpkgs', sourceText(status, 'nixpkgs')],
     ['microvm.nix', sourceText(status, 'microvm')],
-    ['Reads', readsText(local)],
+    ['Reads', status.leader === null ? undefined : readsText(local)],
     ['Note', status.leader === null ? undefined : (status.quorum.note ?? undefined)],
     ['VMs', total === 0 ? 'none' : `${total}: ${detail}`],
     ['Index', String(status.index)],

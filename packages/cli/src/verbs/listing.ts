@@ -28,6 +28,8 @@ export interface Kind<Item extends { readonly name: string }, Detail extends { r
   readonly one: (client: ApiClient, read: Read & { readonly params: { readonly name: string } }) => Promise<Detail>;
   readonly table: (items: readonly Item[], paint: Paint, nowMs: number, wide: boolean) => string;
   readonly details: (item: Item | Detail, paint: Paint, nowMs: number) => string;
+  /** With `--stale`, `show` still asks for the object, because a list lacks fields that matter without a quorum. */
+  readonly isStaleWhole?: true;
   /** Fetches further fields for `show`. Not called with `--stale`. */
   readonly more?: (context: Context, item: Detail) => Promise<object | undefined>;
   /** Returns the text that `show` adds below the details. Not called with `--stale`. */
@@ -78,6 +80,7 @@ export function readingVerbs<Item extends { readonly name: string }, Detail exte
   one,
   table,
   details,
+  isStaleWhole,
   more,
   below,
 }: Kind<Item, Detail>): { readonly list: Handler<object>; readonly show: Handler<object> } {
@@ -90,7 +93,8 @@ export function readingVerbs<Item extends { readonly name: string }, Detail exte
     },
     show: async (context, [name = '']) => {
       if (context.options.stale === true) {
-        const { item, mark } = findStale(kind, name, await all(context.client, read(context)));
+        const { item: listed, mark } = findStale(kind, name, await all(context.client, read(context)));
+        const item = isStaleWhole ? await one(context.client, { ...read(context), params: { name } }) : listed;
         const text = () => details(item, context.paint, Date.now());
         return await context.show({ ...item, ...mark }, { names: [name], text, mark });
       }

@@ -59,6 +59,7 @@ t.test('a screen gets nothing that a terminal would answer', async (t) => {
   for (const query of [...queries.split(' '), ...strings, '\x1b[6n', `[${'0'.repeat(200)}6n`])
     t.equal(onScreen(`a\x1b${query}b`), 'ab', JSON.stringify(query));
   t.equal(onScreen('a\x05b'), 'ab');
+  t.equal(onScreen('a\x1b]Rb\x1b]P1ff0000c'), 'abc', 'the commands for the palette of Linux end by themselves');
   t.equal(onScreen('\x1b[?1049;1004h'), '\x1b[?1049h');
   t.equal(onScreen('\x1b[6\x00n'), '\x00n');
   t.equal(onScreen('\xc2\xc2\x9b\x9b6n'), '\x9b6n', 'what is left forms no new control');

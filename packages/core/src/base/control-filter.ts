@@ -98,7 +98,13 @@ export class ControlFilter {
   #stepSequence(byte: number, shown: number[]): State {
     const character = String.fromCharCode(byte);
     const before = this.#sequence;
-    if (before === '' && 'PX]^_'.includes(character)) return 'string';
+    if (before === '' && 'PX^_'.includes(character)) return 'string';
+    // Linux's commands for its palette have a fixed length, and no terminator.
+    if (before === ']' && character !== 'P') return character === 'R' ? 'text' : 'string';
+    if (before === '' ? character === ']' : before.startsWith(']')) {
+      this.#sequence += character;
+      return this.#sequence.length < ']Pnrrggbb'.length ? 'sequence' : 'text';
+    }
     if (before.length <= SEQUENCE_MAX) this.#sequence += character;
     // After `ESC [`, digits and some signs are parameters. In other sequences they are the final byte.
     const isFinal = before.startsWith('[') ? byte >= 0x40 : byte >= 0x30 && this.#sequence !== '[';

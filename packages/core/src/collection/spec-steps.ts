@@ -29,9 +29,9 @@ function orderRefusal(present: readonly Volume[], wanted: readonly Volume[]): st
  * data loss.
  */
 function detachedNamesakeRefusal(state: ClusterState, vm: Vm, added: readonly Volume[]): string | undefined {
-  for (const { formerVm, name, uid, deleting } of state.table('volume').all()) {
+  for (const { formerVm, name, uid, deleting, vmDeleted } of state.table('volume').all()) {
     const namesake = added.find((one) => one.name === name);
-    if (formerVm !== vm.name || namesake === undefined || deleting === true) continue;
+    if (formerVm !== vm.name || vmDeleted || namesake === undefined || deleting === true) continue;
     const mount = namesake.mountPoint === undefined ? '' : ` --mount ${namesake.mountPoint}`;
     const attach = whileStoppedText(vm.name, `volume attach ${uid} ${vm.name}${mount}`);
     return `volume ${name} would start empty, while its data is in the detached volume ${uid}: leave it out, give it another name, or run ${attach}`;

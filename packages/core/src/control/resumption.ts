@@ -14,16 +14,17 @@ function anyVmWaitsAfterOutage(state: ClusterState): boolean {
 
 /** Proposes `clusterResumed` after an outage of the whole cluster. Times are monotonic. */
 export class Resumption {
-  /**
-   * Starts as true, because a daemon that becomes leader without having seen another leader has started with the rest
-   * of the cluster.
-   */
-  #isDue = true;
+  #isDue: boolean;
   /**
    * The cluster's `resumedAtMs` when this leader first proposed the command. A different value means that it was
    * applied.
    */
   #beforeProposal: { readonly resumedAtMs: number | undefined } | undefined;
+
+  /** With `isDue`, a daemon that becomes leader without having seen another has started with the rest of the cluster. */
+  constructor(isDue = true) {
+    this.#isDue = isDue;
+  }
 
   /** Whether an outage has yet to be recorded in the log. Until then, no failover may lose writes. */
   get isDue(): boolean {

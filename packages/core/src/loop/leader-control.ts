@@ -46,7 +46,7 @@ export class LeaderControl {
   /** Tracks whether admitted hosts have actually joined. */
   readonly #arrivals = new Arrivals();
   /** Records in the log that the whole cluster was down. */
-  readonly #resumption = new Resumption();
+  readonly #resumption: Resumption;
   /** They decide in this order. */
   readonly #controllers: readonly Controller[];
   readonly #reachability = new UnreachableSince();
@@ -74,6 +74,7 @@ export class LeaderControl {
     this.#heard = heard;
     this.#leases = leases;
     this.#overload = overload;
+    this.#resumption = new Resumption(options.isTwin !== true);
     this.relayed = new RelayedAgents(options.directHosts, this.#reachability);
     this.#controllers = [
       { plan: (state, nowMs, view) => plan(state, view, nowMs) },

@@ -21,6 +21,10 @@ export interface LoopOptions extends CompactionOptions {
    * `HostLoop.clock`. Absent when it is not armed, or the deadline is unknown.
    */
   readonly fencedUntilMs?: number;
+  /** The daemon stands in for one that has been running, as in a forecast. So its start is no sign of an outage. */
+  readonly isTwin?: boolean;
+  /** The kernel's id of this boot of the machine. Without it, the history has no boots. */
+  readonly machineBootId?: string;
   /** Members known from the answer to a join, until the replicated state arrives. */
   readonly bootstrapPeers: readonly PeerAddress[];
   /** Length of a tick in ms. */

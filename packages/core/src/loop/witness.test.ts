@@ -7,7 +7,7 @@ import { Witness } from './witness.ts';
 
 /** The witness of a host that has had a quorum in term 0. The cluster applies entries in term 1. */
 function witnessOf(lab: DataCluster, hostId: number) {
-  const witness = new Witness({ hostId, bootId: 'run' });
+  const witness = new Witness({ hostId, bootId: 'run', electionTicks: 10, tickMs: 50 });
   const bootedAtMs = lab.wallMs - 200_000;
   const tick = (seconds: number, hasQuorum: boolean) => {
     const bootMs = seconds * 1000;
@@ -65,6 +65,27 @@ t.test('an election is no outage, and neither is the absence of a host that the 
   lab.settle(10);
   for (const reachable of [false, true]) lab.reach(2, reachable);
   t.same([tick(90, true), witness.hasUnreported], [undefined, false]);
+});
+
+t.test('an outage is planned only if the voter that ends the quorum has announced it', async (t) => {
+  for (const reachable of [true, false]) {
+    const lab = new DataCluster();
+    for (const host of lab.state.hosts()) if (host.id === 3) lab.state.put({ ...host, shutdownIndex: 1, reachable });
+    const { tick } = witnessOf(lab, 1);
+    tick(11, false);
+    t.has(tick(60, true), { sightings: [{ isPlanned: reachable }] });
+  }
+});
+
+t.test('each boot but the first gets an event, and a restart of n3xd does not', async (t) => {
+  const lab = new DataCluster();
+  const boots = ['a', 'a', 'b'].map((machineBootId, run) => {
+    const witness = new Witness({ hostId: 1, bootId: `run${run}`, machineBootId, electionTicks: 10, tickMs: 50 });
+    const report = witness.tick({ state: lab.state, bootMs: 9, wallMs: 9, term: 1, hasQuorum: true, isCurrent: true });
+    if (report) lab.must(lab.apply(report));
+    return [...lab.state.events()].filter(({ reason }) => reason === 'Booted').length;
+  });
+  t.same(boots, [0, 0, 1]);
 });
 
 t.test('a freeze that ends with the process has no thaw', async (t) => {

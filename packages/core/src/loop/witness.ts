@@ -2,15 +2,17 @@
  * Remembers what the log cannot learn while it happens: outages of the cluster, and freezes of this host's VMs. It
  * reports them once there is a quorum. All times here are of the boot clock, so that a jump of the wall clock changes no length.
  */
+import { CONTROL_OPTIONS } from '../control/decision.ts';
 import type { Command } from '../machine/command.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { SIGHTINGS_MAX, type Sighting } from '../model/host/witness.ts';
 import type { ObservedVm } from '../ports/driver.ts';
 import type { NodeId } from '../raft/types.ts';
+import type { LoopOptions } from './options.ts';
 
-/** A shorter time in ms without a quorum is an election. By then, a leader would have missed a host that is cut off. */
-const OUTAGE_MIN_MS = 5_000;
+/** An election may take this many of its timeouts. */
+const ELECTION_ROUNDS = 4;
 /** Time in ms for which a daemon that missed the beginning of an outage lets the other hosts report first. */
 const DEFERENCE_MS = 3_000;
 /** Maximum number of sightings that wait for their report. Later ones are dropped. */
@@ -36,17 +38,20 @@ export interface WitnessTick {
   readonly isCurrent: boolean;
 }
 
+/** Whether a voter that the quorum still counts on has said that it goes. */
 function isAnnounced(state: ClusterState): boolean {
   return [...state.hosts()].some(
-    ({ membership, shutdownIndex, restarting }) =>
-      membership === 'voter' && (shutdownIndex !== undefined || (restarting && restarting.cause !== 'quorum')),
+    ({ membership, reachable, shutdownIndex, restarting }) =>
+      membership === 'voter' &&
+      reachable &&
+      (shutdownIndex !== undefined || (restarting && restarting.cause !== 'quorum')),
   );
 }
 
 function onWallClock(sighting: Sighting, offsetMs: number): Sighting {
   const wall = (bootMs: number): number => Math.max(0, Math.round(bootMs + offsetMs));
   const span = { fromMs: wall(sighting.fromMs), untilMs: wall(sighting.untilMs) };
-  if (sighting.type === 'freeze') return { ...sighting, ...span };
+  if (sighting.type !== 'outage') return { ...sighting, ...span };
   const absences = sighting.absences.map(({ hostId, fromMs, untilMs }) => ({
     hostId,
     fromMs: wall(fromMs),
@@ -59,6 +64,11 @@ function onWallClock(sighting: Sighting, offsetMs: number): Sighting {
 export class Witness {
   readonly #hostId: NodeId;
   readonly #bootId: string;
+  /** After this many ms without a quorum, a new leader would have missed a host that is only cut off. */
+  readonly #outageMinMs: number;
+  /** Undefined once the state has it, or it waits for its report. */
+  #machineBootId: string | undefined;
+  #startedMs: number | undefined;
   #nowMs = 0;
   /** The last term with a quorum. Undefined if this run has had none. */
   #quorumTerm: number | undefined;
@@ -73,7 +83,10 @@ export class Witness {
   /** How many sightings of this run the log has. */
   #reportedCount = 0;
 
-  constructor({ hostId, bootId }: { readonly hostId: NodeId; readonly bootId: string }) {
+  constructor(options: Pick<LoopOptions, 'hostId' | 'bootId' | 'machineBootId' | 'electionTicks' | 'tickMs'>) {
+    const { hostId, bootId, machineBootId, electionTicks, tickMs } = options;
+    this.#machineBootId = machineBootId;
+    this.#outageMinMs = CONTROL_OPTIONS.lostAfterMs + ELECTION_ROUNDS * electionTicks * tickMs;
     this.#hostId = hostId;
     this.#bootId = bootId;
   }
@@ -118,9 +131,12 @@ export class Witness {
   tick(tick: WitnessTick): Command | undefined {
     const { bootMs, hasQuorum } = tick;
     this.#nowMs = bootMs;
+    this.#startedMs ??= bootMs;
+    if (this.#machineBootId !== undefined && tick.isCurrent)
+      this.#noteBoot(tick.state, this.#machineBootId, this.#startedMs);
     if (!hasQuorum) this.#outage ??= this.#beginOutage(tick);
     else {
-      if (this.#outage !== undefined && bootMs - this.#outage.sighting.fromMs >= OUTAGE_MIN_MS)
+      if (this.#outage !== undefined && bootMs - this.#outage.sighting.fromMs >= this.#outageMinMs)
         this.#add({ ...this.#outage, sighting: { ...this.#outage.sighting, untilMs: bootMs } });
       this.#outage = undefined;
       this.#quorumTerm = tick.term;
@@ -129,7 +145,18 @@ export class Witness {
     for (const freeze of this.#ended)
       this.#add({ sighting: { type: 'freeze', ...freeze, untilMs: bootMs, isThawed: false } });
     this.#ended = [];
+    // The announcements before a shutdown may be in entries that a new daemon applies only with its first leader.
+    const first = this.#waiting.find(({ reachableSinceMs }) => reachableSinceMs !== undefined)?.sighting;
+    if (first?.type === 'outage' && first.isSinceStart) first.isPlanned ||= isAnnounced(tick.state);
     return tick.isCurrent ? this.#report(tick) : undefined;
+  }
+
+  #noteBoot(state: ClusterState, machineBootId: string, atMs: number): void {
+    const self = state.host(this.#hostId);
+    if (self === undefined || !inForce(state, 9)) return;
+    this.#machineBootId = undefined;
+    if (self.machineBootId !== machineBootId)
+      this.#add({ sighting: { type: 'boot', fromMs: atMs, untilMs: atMs, machineBootId } });
   }
 
   #add(waiting: Waiting): void {
@@ -138,13 +165,11 @@ export class Witness {
 
   #beginOutage({ state, bootMs, term }: WitnessTick): Waiting & { sighting: Outage } {
     const self = state.host(this.#hostId);
-    const absences = [...state.hosts()]
-      .filter(({ id, membership }) => membership === 'voter' && id !== this.#hostId)
-      .flatMap(({ id, reachable }) => {
-        const sinceMs = this.#brokenSinceMs.get(id);
-        // The log has the absence of an unreachable host already.
-        return sinceMs === null || !reachable ? [] : { hostId: id, fromMs: sinceMs ?? bootMs };
-      });
+    const voters = [...state.hosts()].filter(({ id, membership }) => membership === 'voter' && id !== this.#hostId);
+    const absences = voters.flatMap(({ id, reachable }) => {
+      const sinceMs = this.#brokenSinceMs.get(id);
+      return sinceMs === null || !reachable ? [] : { hostId: id, fromMs: sinceMs ?? bootMs };
+    });
     return {
       reachableSinceMs: self?.reachable === true ? self.reachableSinceMs : Number.NaN,
       sighting: {
@@ -154,7 +179,8 @@ export class Witness {
         term: this.#quorumTerm ?? term,
         isSinceStart: this.#quorumTerm === undefined,
         isPlanned: isAnnounced(state),
-        absences: absences.slice(0, SIGHTINGS_MAX),
+        lostIds: voters.flatMap(({ id, reachable }) => (reachable ? [] : id)),
+        absences,
       },
     };
   }

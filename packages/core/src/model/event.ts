@@ -38,5 +38,5 @@ export function inOrderOfTime(events: Iterable<ClusterEvent>): ClusterEvent[] {
 
 /** Whether the events with the same name before an event with this reason were about another object. */
 export function givesName(reason: string): boolean {
-  return reason === 'Created' || reason === 'Renamed';
+  return reason === 'Created' || reason === 'Renamed' || reason === 'Adopted';
 }

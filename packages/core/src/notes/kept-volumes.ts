@@ -44,7 +44,8 @@ export function* keptVolumeNotes(state: ClusterState, vm: string, spec: VmSpec, 
     const taken = state.table('volume').get(namesake?.from);
     const orDelete = `or delete it with \`n3xctl volume delete ${uid}\``;
     if (namesake !== undefined && namesake.from === undefined) {
-      const wayOut = `add "from: ${uid}" in a file, volumes.${name}.from = "${uid}" in a flake, or from=${uid} to --volume`;
+      const mount = namesake.mountPoint === undefined ? '' : `,mount=${namesake.mountPoint}`;
+      const wayOut = `write the volume as name=${name},from=${uid}${mount}, add "from: ${uid}" in a file or volumes.${name}.from = "${uid}" in a flake`;
       const message = `volume ${name} starts empty: for the data of the former ${vm}, ${wayOut}, ${orDelete}`;
       yield { code: 'VolumeStartsEmpty', message };
     } else if (taken?.replaced !== undefined && taken.formerVm === vm) {

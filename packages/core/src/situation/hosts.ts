@@ -71,6 +71,8 @@ function withoutQuorum(state: ClusterState, { name, runsAlone, quorumLostAtMs }:
   const isAlone = [...state.hosts()].every((host) => host === self || !host.reachable);
   const cutOff = away.length > 1 ? `If only ${name} is cut off, the others go on, and its VMs fail over. ` : '';
   const alone = runsAlone ? `${name} runs its VMs alone, until it has a quorum or n3xd restarts. ` : cutOff;
+  const isPlanned =
+    runsAlone !== true && voters.every((host) => host.reachable || host.shutdownIndex || host.restarting);
   const electing = { message: 'Nothing can change until the voters have elected a leader' };
   return {
     code: 'NoQuorum',
@@ -78,7 +80,7 @@ function withoutQuorum(state: ClusterState, { name, runsAlone, quorumLostAtMs }:
     ...(quorumLostAtMs !== undefined && { sinceMs: quorumLostAtMs }),
     next:
       lacking > 0 ? { message: `Nothing can change until ${awaited} ${lacking === 1 ? 'is' : 'are'} back` } : electing,
-    ...(lacking > 0 && { detail: `${alone}If they are lost forever, use \`n3xd recover\`.` }),
+    ...(lacking > 0 && !isPlanned && { detail: `${alone}If that will never happen, use \`n3xd recover\`.` }),
     actions: isFreezing && isAlone ? [{ name: 'runAlone', target: name } as const] : [],
   };
 }

@@ -7,6 +7,7 @@ import { runToEnd } from '../base/steps.ts';
 import { CONTROL_OPTIONS } from '../control/decision.ts';
 import { SANDBOX_TERM, Sandbox, snapshotOf } from '../forecast/sandbox.ts';
 import { automaticFailover } from '../machine/snapshot/failover.ts';
+import type { WaitCause } from '../machine/snapshot/patience.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { awaitsBoot } from '../machine/vm/failover.ts';
 import { graceSecondsOf } from '../machine/vm/grace.ts';
@@ -14,7 +15,8 @@ import { outageWaitSeconds } from '../model/cluster/outage.ts';
 import { type Host, mayRunAlone } from '../model/host/host.ts';
 import { resetWaitMs } from '../model/host/kernel-watchdog.ts';
 import { leaderLimitMs, leaseTimingOf } from '../model/host/lease-timing.ts';
-import { isFenced, type Vm } from '../model/vm/vm.ts';
+import { isFenced, type Vm, vmVolumes } from '../model/vm/vm.ts';
+import { isHostBound, needsNoHostData } from '../model/volume/vm-data.ts';
 import { SCHEDULE_LIMITS, schedule } from '../scheduler/schedule.ts';
 
 /** With more VMs, a copy of the state would hold up n3xd when it is needed most. */
@@ -30,6 +32,8 @@ export interface Start {
   readonly host?: string;
   /** The replica that it starts from. */
   readonly snapshot?: string;
+  /** Why it first waits for its host. */
+  readonly cause?: WaitCause | undefined;
 }
 
 /** When the leader takes a VM off its unreachable host. Undefined if the VM stays there. */
@@ -50,7 +54,7 @@ export function takenAtMs(state: ClusterState, vm: Vm, host: Host): number | und
 /** The failover to a replica of a VM that loses its host at `atMs`, or has none by then. */
 function replicaStart(state: ClusterState, vm: Vm, atMs: number): Start | undefined {
   const { snapshot, wait } = automaticFailover(state, vm, atMs) ?? {};
-  return snapshot === undefined ? undefined : { atMs: atMs + (wait?.leftMs ?? 0), snapshot };
+  return snapshot === undefined ? undefined : { atMs: atMs + (wait?.leftMs ?? 0), snapshot, cause: wait?.cause };
 }
 
 /** The first step of each VM that n3x will move by itself: it loses its host, or takes its replica. */
@@ -84,12 +88,29 @@ function take(sandbox: Sandbox, vm: Vm, { atMs, snapshot }: Start): Start | unde
   return taken && replicaStart(sandbox.state, { ...taken, leaseEndedAtMs: atMs }, atMs);
 }
 
+/** Leaves out the VMs whose data keeps them waiting, and adds the wait before a replica. */
+function timesOnly(state: ClusterState, due: ReadonlyMap<string, Start>): Map<string, Start> {
+  const starts = new Map<string, Start>();
+  for (const [name, step] of due) {
+    const vm = state.vm(name);
+    if (vm === undefined) continue;
+    const isMirrored = !isHostBound(vm) && vmVolumes(vm).every(({ mirror }) => mirror !== undefined);
+    const isFree = vm.assignment === null || needsNoHostData(vm) || isMirrored;
+    const start = isFree
+      ? step
+      : replicaStart(state, { ...vm, assignment: null, leaseEndedAtMs: step.atMs }, step.atMs);
+    if (start !== undefined) starts.set(name, start);
+  }
+  return starts;
+}
+
 /** The VMs that will start on another host without a user's help, by name. */
 export function outlookOf(state: ClusterState, wallMs: number): ReadonlyMap<string, Start> {
   const due = firstSteps(state, wallMs);
-  if (due.size === 0 || state.vmCount > PLAYED_VMS_MAX) return due;
+  if (due.size === 0) return due;
+  if (state.vmCount > PLAYED_VMS_MAX) return timesOnly(state, due);
   const sandbox = runToEnd(Sandbox.of(snapshotOf(state, wallMs)));
-  const copies = new Map<string, string>();
+  const copies = new Map<string, Start>();
   const starts = new Map<string, Start>();
   const homeless = new Set(due.keys());
   const place = (atMs: number): void => {
@@ -97,8 +118,7 @@ export function outlookOf(state: ClusterState, wallMs: number): ReadonlyMap<stri
     for (const name of homeless) {
       const host = sandbox.state.host(sandbox.state.vm(name)?.assignment?.hostId);
       if (host?.reachable !== true) continue;
-      const snapshot = copies.get(name);
-      starts.set(name, { atMs, host: host.name, ...(snapshot !== undefined && { snapshot }) });
+      starts.set(name, { ...copies.get(name), atMs, host: host.name });
       homeless.delete(name);
     }
   };
@@ -110,7 +130,7 @@ export function outlookOf(state: ClusterState, wallMs: number): ReadonlyMap<stri
       if (step.atMs - atMs >= PASS_MS) continue;
       due.delete(name);
       if (vm === undefined || !homeless.has(name)) continue;
-      if (step.snapshot !== undefined) copies.set(name, step.snapshot);
+      if (step.snapshot !== undefined) copies.set(name, step);
       const next = take(sandbox, vm, step);
       if (next !== undefined) due.set(name, next);
     }

@@ -54,6 +54,21 @@ t.test('a replica that is too old needs consent', async (t) => {
   t.has(ofDb(), { detail: 'Its replica is older than the loss that it allows.', actions: [{ name: 'acceptLoss' }] });
 });
 
+t.test('a large cluster names no host, but the same time', async (t) => {
+  for (const [spec, inMs] of [
+    [{ maxLossSeconds: 3_600 }, 122_310],
+    [{}, undefined],
+  ] as const) {
+    const { lab, ofDb } = scene(spec);
+    lab.settle();
+    lab.create('idle');
+    const idle = { ...(lab.state.vm('idle') ?? lab.db), power: 'stopped' } as const;
+    for (let at = 0; at < 1_000; at++) lab.state.put({ ...idle, name: `vm${at}`, uid: `uid-${at}` });
+    lab.reach(1, false);
+    t.same([ofDb()?.next?.inMs, ofDb()?.next?.host], [inMs, undefined]);
+  }
+});
+
 t.test('a host that is heard, shuts down or is off says so', async (t) => {
   const { lab, all } = scene({});
   const told = (fields: Partial<Host>) => {

@@ -30,6 +30,11 @@ const LACKS: ReadonlySet<string> = new Set([DEVICE_MISSING, KEYS_PENDING, VOLUME
 
 const BUILD_FAILURES: ReadonlySet<string> = new Set(['BuildFailed', 'BuildTimedOut', 'BuildKilled']);
 
+const LONG_WAITS = {
+  heard: 'It waits longer than usual, because its host is slow but alive.',
+  outage: 'It waits longer than usual, because its host may still be booting after the loss of the quorum.',
+} as const;
+
 /** The host on which a VM runs, or on which it has left the data that it needs. */
 export function hostOf(state: ClusterState, vm: Vm): Host | undefined {
   if (vm.assignment !== null) return state.host(vm.assignment.hostId);
@@ -49,12 +54,13 @@ function dataRemedies(state: ClusterState, vm: Vm, wallMs: number): Remedy[] {
   return hasBackup(vm) ? [{ name: 'restore', target }] : [];
 }
 
-function starts(state: ClusterState, vm: Vm, { atMs, host, snapshot }: Start, wallMs: number): Course {
+function starts(state: ClusterState, vm: Vm, { atMs, host, snapshot, cause }: Start, wallMs: number): Course {
   const copyAtMs = state.table('snapshot').get(snapshot)?.atMs;
   const message = host === undefined ? `${vm.name} is given to a host with room` : `${vm.name} starts on ${host}`;
   const inMs = Math.max(0, Math.round(atMs - wallMs));
   return {
     next: { message, inMs, ...(host && { host }), ...(copyAtMs !== undefined && { copyAtMs }) },
+    ...(cause !== undefined && cause !== 'lost' && { detail: LONG_WAITS[cause] }),
     actions: dataRemedies(state, vm, wallMs).filter(({ name }) => name === 'failover' && inMs > 0),
   };
 }
@@ -63,7 +69,10 @@ function starts(state: ClusterState, vm: Vm, { atMs, host, snapshot }: Start, wa
 function whyWaits(state: ClusterState, vm: Vm, host: Host, wallMs: number): string {
   const doubt = doubtedPeerOf(state, vm);
   if (doubt !== undefined) return `${doubtText(state, doubt)}.`;
+  const hasData = !needsNoHostData(vm) || !isFenced(vm.spec);
+  if (host.shutdownIndex !== undefined && hasData) return `It starts when ${host.name} is back, with all its data.`;
   if (vm.assignment !== null && !isFenced(vm.spec)) {
+    if (vm.status.phase === 'stopped') return 'It was stopped there, and starts when that host is back.';
     const wayOut = newestReplica(state, vm)
       ? ` It can use its replica once ${host.name} is removed from the cluster.`
       : '';
@@ -89,9 +98,23 @@ function afterLoss(state: ClusterState, vm: Vm, host: Host, { leaderId, wallMs }
   if (start !== undefined) return starts(state, vm, start, wallMs);
   const actions = leaderId === NONE ? [] : dataRemedies(state, vm, wallMs);
   if (power === 'stopped') return { next: { message: `${name} is stopped, and stays there` }, actions };
-  if (leaderId === NONE && isFenced(vm.spec))
-    return { next: { message: `${name} cannot fail over without a quorum` }, actions };
+  if (leaderId === NONE && isFenced(vm.spec)) {
+    const detail = `It is frozen or off, unless ${host.name} has a quorum with other hosts.`;
+    return { next: { message: `${name} cannot fail over without a quorum` }, detail, actions };
+  }
   return { next: { message: `${name} waits for ${host.name}` }, detail: whyWaits(state, vm, host, wallMs), actions };
+}
+
+/** The situation of a VM that still runs on its host's last lease. Only the end of a restart lease is in the state. */
+function beforeFreeze({ name, spec, status }: Vm, host: Host, standpoint: Standpoint): Situation | undefined {
+  const { leaderId, runsAlone, wallMs } = standpoint;
+  if (leaderId !== NONE || runsAlone || !isFenced(spec) || status.phase !== 'running') return undefined;
+  const { sinceMs = 0, holdMs = 0 } = host.restarting ?? {};
+  const inMs = Math.round(sinceMs + holdMs + (spec.hostLossGraceSeconds ?? 0) * 1000 - wallMs);
+  const next =
+    inMs > 0 ? { message: `${name} is frozen`, inMs } : { message: `${name} is frozen when the last one ends` };
+  const fact = `${host.name} gets no new lease`;
+  return { kind: 'vm', name, code: 'LeaseEnding', severity: 'warning', fact, next, actions: [] };
 }
 
 /** The situation of a VM that a lost host or quorum affects. `start` is its entry in the outlook. */
@@ -101,9 +124,10 @@ export function vmInOutage(state: ClusterState, vm: Vm, standpoint: Standpoint, 
   if (host === undefined || vm.deleting) return undefined;
   const cause = absenceOf(host, standpoint);
   if (cause !== undefined) return { kind: 'vm', name, ...cause, ...afterLoss(state, vm, host, standpoint, start) };
-  if (status.reason !== FROZEN) return undefined;
+  if (status.reason !== FROZEN) return beforeFreeze(vm, host, standpoint);
   const frozen: Cause = { code: FROZEN, severity: 'error', fact: `${host.name} has no lease`, sinceMs: status.sinceMs };
-  const until = standpoint.leaderId === NONE ? 'the quorum is back' : `${host.name} has one`;
+  const until =
+    standpoint.leaderId === NONE ? 'the quorum is back, unless another host has taken it over' : `${host.name} has one`;
   return {
     kind: 'vm',
     name,

@@ -88,6 +88,7 @@ t.test('a VM with a fresh replica fails over with its data, as the quick forecas
   const got = answer(new OriginalCluster(state, 'n1', wallMs), { type: 'dies', host: host.name }, 2);
   t.match(got, { ok: true, vms: [{ ...moves, hosts: [holder] }] });
   t.ok((got.vms[0]?.downMs?.[0] ?? 0) > 120_000, 'after the wait for its host');
+  t.ok((got.vms[0]?.downMs?.[1] ?? 0) < 240_000, 'and not the longer one after an outage');
   t.match(quick(0), [{ ...moves, to: holder }]);
   const tooOld = { outcome: 'down', reason: 'HasData', message: /older than its --max-loss/, remedy: /--accept-loss$/ };
   t.match(quick(24_000), [tooOld], 'the replica gets too old while the lease runs out');

@@ -7,7 +7,7 @@ import { World, type WorldOptions } from '../world/world.ts';
 type Options = Pick<
   WorldOptions,
   'random' | 'driver' | 'cluster' | 'clusterId' | 'stateCodec' | 'observer' | 'tampering' | 'snapshots'
->;
+> & { readonly loop?: Partial<WorldOptions['loop']> };
 
 /** Hosts with default settings on one switch. A violation is thrown out of the call that advances the time. */
 export function calmWorld(options: Options): World {
@@ -15,7 +15,7 @@ export function calmWorld(options: Options): World {
     ...options,
     links: LINK_PROFILES.default,
     latency: SSD,
-    loop: DEFAULT_LOOP_OPTIONS,
+    loop: { ...DEFAULT_LOOP_OPTIONS, ...options.loop },
     codec: 'reference',
     onNetworkEvent: () => undefined,
     onViolation: (violation) => {

@@ -147,6 +147,7 @@ export class OriginalCluster {
       random,
       cluster: state.cluster.settings,
       clusterId: state.cluster.id,
+      loop: { isTwin: true },
       stateCodec: this.#codec,
       driver,
       observer: secrets === undefined ? observer : new Observers([observer, secrets]),

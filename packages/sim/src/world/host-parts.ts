@@ -24,7 +24,7 @@ import type { Timeline } from './timeline.ts';
 
 /** The loop options that vary between runs. */
 export type HostLoopOptions = Pick<LoopOptions, 'compactAfterEntries' | 'keepEntries' | 'lagEntries'> &
-  Partial<Pick<LoopOptions, 'electionTicks' | 'heartbeatTicks' | 'reads' | 'loadPerTick'>>;
+  Partial<Pick<LoopOptions, 'electionTicks' | 'heartbeatTicks' | 'reads' | 'loadPerTick' | 'isTwin'>>;
 
 /** What one run of a daemon provides to its ports. */
 export interface DaemonRun {

@@ -76,7 +76,7 @@ export function ImagesPage(): View {
           sort: (one) => one.content?.bytes ?? 0,
         },
         { head: 'Hosts', cell: (one) => some(holders(one), 3) },
-        { head: 'Note', classes: 'prose', cell: note },
+        { head: 'Note', classes: 'prose said', cell: note },
         actionColumn(deleteButton),
       ],
     }),

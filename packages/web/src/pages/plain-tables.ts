@@ -36,7 +36,7 @@ export function SetsPage(): View {
         { head: 'Ready', cell: (set) => meter(set.ready, set.replicas, formatNumber, 'good') },
         { head: 'Up to date', classes: 'number', cell: (set) => set.updated },
         { head: 'Revision', classes: 'number', cell: (set) => set.current },
-        { head: 'Waits for', classes: 'prose', cell: (set) => set.waitsFor },
+        { head: 'Waits for', classes: 'prose said', cell: (set) => set.waitsFor },
       ],
     }),
   );

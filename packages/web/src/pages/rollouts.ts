@@ -87,7 +87,7 @@ export function RolloutsPage(): View {
           { head: 'Hosts finished', cell: progress },
           { head: 'Action', cell: (one) => one.spec.action },
           { head: 'Age', cell: (one) => age(one.createdAtMs) },
-          { head: 'Why', classes: 'prose', cell: (one) => one.message || one.waitsFor },
+          { head: 'Why', classes: 'prose said', cell: (one) => one.message || one.waitsFor },
         ],
       },
     ),
@@ -190,7 +190,7 @@ export function RolloutPage({ name }: { name: string }): View {
             { head: 'Way', cell: (one) => one.way },
             {
               head: 'Details',
-              classes: 'prose',
+              classes: 'prose said',
               cell: (one) => [one.waitsFor || one.message, box('dim', one.changes)],
             },
             { head: 'Log', cell: (one) => one.reachable && button('Show log', () => setHost(one.host), 'inline') },

@@ -114,7 +114,7 @@ export function Snapshots({ vm }: { vm: string | undefined }): View {
         { head: 'Taken', cell: (one) => age(one.atMs, ' ago') },
         { head: 'Guest', classes: 'minor', cell: (one) => one.consistency },
         { head: 'Id', classes: 'minor', cell: (one) => code(one.id) },
-        { head: 'Note', classes: 'prose', cell: note },
+        { head: 'Note', classes: 'prose said', cell: note },
         actionColumn(actions),
       ],
     }),

@@ -154,7 +154,7 @@ export function VolumesPage(): View {
         },
         { head: 'Space', cell: volumeSize, sort: (one) => one.usedBytes ?? 0 },
         ...(hasMirrors || hasReplicas ? [copyColumn] : []),
-        { head: 'Note', classes: 'prose', cell: note },
+        { head: 'Note', classes: 'prose said', cell: note },
         actionColumn<VolumeView>((one) => [detachedButtons(one), peerButton(one)]),
       ],
     }),

@@ -66,7 +66,7 @@ function forecastView(forecast: HostForecast): View {
           { head: 'Runner', cell: runnerText },
           {
             head: 'Why',
-            classes: 'prose',
+            classes: 'prose said',
             cell: (vm) => [vm.message, vm.remedy && h('span', { class: 'dim next' }, ` What helps: ${vm.remedy}`)],
           },
         ],
@@ -147,7 +147,7 @@ function AllHosts(): View {
               head: 'VMs that can run again',
               cell: ({ counts }) => meter(counts.moves, counts.total, formatNumber, 'good'),
             },
-            { head: 'Forecast', classes: 'prose', cell: (one) => one.summary },
+            { head: 'Forecast', classes: 'prose said', cell: (one) => one.summary },
           ],
         }),
         basisRemark(coverage),

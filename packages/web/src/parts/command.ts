@@ -1,8 +1,7 @@
 /** Builds n3xctl command lines, and shows them with a Copy button. */
 import { h } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
 import { session } from '../api/session.ts';
-import { box, type View } from './elements.ts';
+import { box, CopyButton, type View } from './elements.ts';
 
 /** Quotes a word for a shell. Names come from the URL, so they can contain anything. */
 function quoted(word: string): string {
@@ -18,20 +17,6 @@ export function ctl(verb: string, ...names: readonly string[]): string {
   const hasNameWithoutProject = /^(vm|image|backup|secret) /.test(verb) && names.some((name) => !name.includes('.'));
   const project = hasNameWithoutProject && (session.project ?? 'default') !== 'default' ? ['--project default'] : [];
   return ['n3xctl', ...context, ...project, verb, ...names.map(quoted)].join(' ');
-}
-
-function CopyButton({ text, classes }: { text: string; classes?: string }): View {
-  const [label, setLabel] = useState('Copy');
-  useEffect(() => {
-    const timer = setTimeout(() => setLabel('Copy'), 2000);
-    return () => clearTimeout(timer);
-  }, [label]);
-  const onClick = () =>
-    navigator.clipboard.writeText(text).then(
-      () => setLabel('Copied'),
-      () => setLabel('Cannot copy'),
-    );
-  return h('button', { type: 'button', class: classes, 'aria-live': 'polite', onClick }, label);
 }
 
 /** A command line with a button that copies it. */

@@ -1,6 +1,7 @@
 /** The small building blocks of all pages. Preact writes every string as text, never as HTML. */
 import { formatAge, formatTime } from '@n3x/cli/sdk/texts/age';
 import { type ComponentChild, h } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
 import { useCell } from '../live/cell.ts';
 import { clock } from '../live/connection.ts';
 import { flagLabel } from './flag-labels.ts';
@@ -28,17 +29,33 @@ export function card(title: string, aside: View, ...children: View[]): View {
   return h('section', { class: 'card' }, h('header', null, h('h2', null, title), aside), ...children);
 }
 
+/** With a `caption`, the text is only its tooltip. */
+export function CopyButton({ text, classes, caption }: { text: string; classes?: string; caption?: string }): View {
+  const [label, setLabel] = useState(caption ?? 'Copy');
+  useEffect(() => {
+    const timer = setTimeout(() => setLabel(caption ?? 'Copy'), 2000);
+    return () => clearTimeout(timer);
+  }, [label]);
+  const onClick = () =>
+    navigator.clipboard.writeText(text).then(
+      () => setLabel('Copied'),
+      () => setLabel('Cannot copy'),
+    );
+  return h('button', { type: 'button', class: classes, title: caption && text, 'aria-live': 'polite', onClick }, label);
+}
+
 /** A command in backticks, one without them up to the end of its clause, or a flag with the word of a switch. */
 const TERMINAL_WORDS =
-  /(`[^`]+`|\bn3xctl [a-z].*?(?=[.,;:]\s|[.,;]?$| or | and | with )|(?<![\w-])--failover (?:restart|off)|(?<![\w-])--[a-z][a-z-]+)/;
+  /(`(?:[^`']|'[^`']*')+`|\bn3xctl [a-z].*?(?=[.,;:]\s|[.,;]?$| or | and | with )|(?<![\w-])--failover (?:restart|off|stay)|(?<![\w-])--[a-z][a-z-]+)/;
 
-/** Renders the strings in a view as messages of n3xd: commands as code, and flags by the labels of their fields. */
+/** Renders the strings in a view as messages of n3xd: commands as code, those with flags as buttons that copy them, and other flags by their labels. */
 export function prose(view: View): View {
   if (Array.isArray(view)) return view.map(prose);
   if (typeof view !== 'string') return view;
   return view.split(TERMINAL_WORDS).map((part, at) => {
     if (at % 2 === 0) return part;
     const text = part.replaceAll('`', '');
+    if (/^n3x(?:ctl|d) .* --/.test(text)) return h(CopyButton, { text, classes: 'inline', caption: 'this command' });
     const label = text.startsWith('--') ? flagLabel(text) : undefined;
     return label === undefined ? code(text) : `“${label}”`;
   });

@@ -84,10 +84,23 @@ const capitalise = (text: string) => text.charAt(0).toUpperCase() + text.slice(1
 export const labelOf = ({ name, long }: VmFlag): string =>
   FLAG_TEXTS[name]?.[0] ?? capitalise(long.slice(2).replaceAll('-', ' '));
 
-/** What the page calls a flag in a message, such as `--max-loss`. Undefined if no form of a VM has it. */
+/** Other verbs use short flags such as `--host` or `--volume` in other senses. */
+const ONLY_OF_VMS = /^--(?:\w+-[\w-]+|disposable|emulate|firmware|hypervisor|tpm)$/;
+
+/** Further flags of n3xctl in messages. They are shown in words. Those of other programs stay as they are. */
+const IN_WORDS = new Set(
+  `abandon accept-loss add-net as at-next-start boot bridge cancel cluster credentials disk exclusive force host host-is-off image
+  in-place iso keep keep-build key key-file max-unavailable mount mtu no-ssh no-start pool publish rebuild remove-device remove-net
+  remove-share replace retry select size take target to user-data vlan volume vxlan`.split(/\s+/),
+);
+
+/** What the page calls a flag in a message, such as `--max-loss`. Undefined if it is none of n3xctl. */
 export function flagLabel(flag: string): string | undefined {
-  if (flag.startsWith('--failover')) return flag.endsWith(' off') ? 'High availability: off' : 'High availability';
-  return FLAG_TEXTS[flag.slice(2).replaceAll(/-([a-z])/g, (_, letter) => letter.toUpperCase())]?.[0];
+  const [name = '', value = 'restart'] = flag.split(' ');
+  if (name === '--failover') return value === 'restart' ? 'High availability' : `If its host fails: ${value}`;
+  const key = name.slice(2).replaceAll(/-([a-z])/g, (_, letter) => letter.toUpperCase());
+  const label = ONLY_OF_VMS.test(flag) ? FLAG_TEXTS[key]?.[0] : undefined;
+  return label ?? (IN_WORDS.has(flag.slice(2)) ? capitalise(flag.slice(2).replaceAll('-', ' ')) : undefined);
 }
 
 /** The hint below its field. */

@@ -19,7 +19,7 @@ export interface Column<Row> {
   /** The value to sort by. */
   readonly sort?: (row: Row) => string | number;
   /**
-   * CSS classes. `minor` is left out on narrow screens, and `prose` takes the spare width. In a long table, `below` is a
+   * CSS classes. `minor` is left out on narrow screens, `prose` takes the spare width, and `said` has messages of n3xd. In a long table, `below` is a
    * second line across the row, and `lines` has room for two small lines.
    */
   readonly classes?: string;
@@ -96,7 +96,7 @@ function Table<Row>({ label, columns, rows, id, filter, long = rows.length > SHO
   const cellsOf = (row: Row) =>
     columns.map(({ head, cell, classes = '' }) => {
       const value = cell(row);
-      const shown = /prose|below/.test(classes) ? prose(value) : value;
+      const shown = classes.includes('said') ? prose(value) : value;
       // An empty cell shows a dash, except in a `prose` column.
       if (!value && value !== 0) return h('td', { class: `${classes} blank` }, classes.includes('prose') || dim('–'));
       const title = long && typeof value === 'string' ? value : undefined;

@@ -53,11 +53,12 @@ function seenHost({ trouble: _, ...host }: Host, sight: Sight): Host {
   return back;
 }
 
-function withoutLease(state: ClusterState, vm: Vm, { withoutQuorumMs = 0 }: Sight): Vm {
+function withoutLease(state: ClusterState, vm: Vm, { withoutQuorumMs = 0, contact }: Sight): Vm {
   const host = state.host(vm.assignment?.hostId);
   const leaseMs = Math.max(leaderLimitMs(leaseTimingOf(state.cluster?.settings)), host?.restarting?.waitMs ?? 0);
   const frozenMs = withoutQuorumMs - leaseMs - graceMsOnHost(state, vm);
-  if (!isFenced(vm.spec) || frozenMs < 0) return vm;
+  // A host without a connection may have a quorum with others.
+  if (!isFenced(vm.spec) || frozenMs < 0 || !contact(host?.id ?? 0).connected) return vm;
   const message = 'its host gets no lease without a quorum, so it must have frozen the VM';
   return { ...vm, status: { ...vm.status, ...SEEN_FROZEN, message, sinceMs: Math.round(Date.now() - frozenMs) } };
 }

@@ -222,7 +222,11 @@ freeze() {
   [ -n "$fresh" ] || return 0
   { true >"$directory/froze"; } 2>/dev/null
   # Aside, because this disk may hang.
-  for one in $fresh; do ln -sfT "${one#*:}" "$state/${one%:*}/switch-froze"; done &
+  # The time of the link is the beginning of the freeze.
+  for one in $fresh; do
+    link=$state/${one%:*}/switch-froze
+    [ "$(readlink "$link")" = "${one#*:}" ] || ln -sfT "${one#*:}" "$link"
+  done &
 }
 
 # Whether a process, or a group, belongs to a VM that must not be killed.

@@ -18,6 +18,8 @@ interface Freezes {
   /** When the current freeze began; undefined while the process runs. */
   sinceMs: number | undefined;
   thawedAtMs: number | undefined;
+  /** Whether n3xd has tried to end the current freeze. A process that is killed also leaves the stopped state. */
+  isThawing?: boolean;
   /** Total length of the earlier freezes. */
   pastMs: number;
 }
@@ -53,9 +55,10 @@ export class FrozenVms {
       freezes.sinceMs ??= Math.max(sinceMs, freezes.thawedAtMs ?? 0);
       this.#freezes.set(name, freezes);
     } else if (freezes.sinceMs !== undefined) {
-      freezes.thawedAtMs = bootMs();
-      freezes.pastMs += freezes.thawedAtMs - freezes.sinceMs;
+      if (freezes.isThawing) freezes.thawedAtMs = bootMs();
+      freezes.pastMs += bootMs() - freezes.sinceMs;
       freezes.sinceMs = undefined;
+      freezes.isThawing = false;
     }
     return isFrozen;
   }
@@ -112,6 +115,8 @@ export class FrozenVms {
       if (!(await this.poll(name, pid))) return false;
       // The deadline may have been renewed during the wait. This attempt uses the newest one.
       request.isTried = true;
+      const freezes = this.#freezes.get(name);
+      if (freezes !== undefined) freezes.isThawing = true;
       return await this.#fence().thaw(name, { id, pid }, request.untilMs);
     });
   }

@@ -22,6 +22,7 @@ const verbs = readingVerbs({
   kind: 'host',
   all: (client, read) => client.call('listHosts', read),
   one: (client, read) => client.call('getHost', read),
+  isStaleWhole: true,
   table: hostTable,
   details: hostDetails,
   more: (context, { name }) => followOf(context, 'host', name).then((follow) => follow && { follow }),

@@ -45,7 +45,7 @@ export async function show(context: Context, [name = '']: readonly string[]): Pr
   const deadline = context.requestDeadline();
   const query = context.consistency;
   const wide = context.options.output === 'wide';
-  // With `--stale`, look the name up in the lists, because only their answers say how stale they are.
+  // With `--stale`, first look the name up in the lists, because only their answers say how stale they are.
   if (context.options.stale === true) {
     const vms = await context.call('listVms', { deadline, query });
     const sets = vms.items.some((vm) => vm.name === name) ? null : await context.call('listSets', { deadline, query });
@@ -53,7 +53,8 @@ export async function show(context: Context, [name = '']: readonly string[]): Pr
       const { item, mark } = findStale('set', name, sets);
       return await showSet(context, item, mark);
     }
-    const { item, mark } = findStale('vm', name, vms);
+    const { mark } = findStale('vm', name, vms);
+    const item = await context.call('getVm', { deadline, query, params: { name } });
     const shown = await withPendingLines(item);
     const text = () => vmDetails(shown, context.paint, Date.now(), wide);
     return context.show({ ...item, ...mark }, { names: [name], text, mark });

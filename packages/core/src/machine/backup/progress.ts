@@ -245,7 +245,8 @@ export function applyBackupStart(tx: Transaction, command: BackupCommand<'backup
   }
   // From now on the backup may be gone, however the job ends.
   if (job.type === 'delete') forgetGood(tx, job);
-  if (job.type === 'delete') forgetRestored(tx, job.target, job.backup);
+  // A prune does not say which backups it deletes.
+  if (job.type === 'delete' || job.type === 'prune') forgetRestored(tx, job.target, job.backup);
   tx.put({ ...(job.type === 'prune' ? takeUntidyFlag(tx, next) : next), state: 'running', starts: job.starts + 1 });
   return done();
 }

@@ -17,6 +17,7 @@ import { setAsideText } from '../../model/volume/set-aside-text.ts';
 import { aboutHost } from '../about.ts';
 import { withRunningReleased } from '../claim/released.ts';
 import { supportsFormat } from '../format-range.ts';
+import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { finishInstall } from '../netboot/install.ts';
 import { keepCordon } from '../rollout/cordon.ts';
@@ -281,7 +282,8 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
   if (reachable)
     tx.event(aboutHost(host), 'HostBack', before === undefined ? 'is reachable again' : 'keeps up with the log again');
   else if (trouble !== undefined) tx.event(aboutHost(host), 'HostBehind', TROUBLE_TEXT[trouble], 'warning');
-  else if (host.guestsOff === true) tx.event(aboutHost(host), 'HostOff', 'has shut down');
+  else if (host.guestsOff === true || (host.shutdownIndex !== undefined && inForce(tx.state, 9)))
+    tx.event(aboutHost(host), 'HostOff', 'has shut down');
   else tx.event(aboutHost(host), 'HostLost', 'the leader cannot reach it', 'warning');
   return done();
 }

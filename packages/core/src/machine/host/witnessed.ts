@@ -30,7 +30,7 @@ function spanText({ fromMs, untilMs }: Sighting, atLeast = ''): string {
 
 function recordOutage(tx: Transaction, { name: witness }: Host, cluster: string, outage: Outage): void {
   const about = { kind: 'cluster', name: cluster } as const;
-  const absent = new Set<string>();
+  const absent = new Set(outage.lostIds.flatMap((id) => tx.state.host(id)?.name ?? []));
   for (const { hostId, fromMs, untilMs } of outage.absences) {
     const host = tx.state.host(hostId);
     if (host === undefined) continue;
@@ -63,6 +63,12 @@ function recordFreeze(tx: Transaction, host: Host, freeze: Extract<Sighting, { t
   if (isThawed) tx.event(about, 'Thawed', `${who} resumes after ${lengthText(fromMs, untilMs)}`, 'info', untilMs);
 }
 
+/** After a power cut of all hosts, this may be all that tells of it. The first report only names the present boot. */
+function recordBoot(tx: Transaction, host: Host, atMs: number): void {
+  if (host.machineBootId !== undefined)
+    tx.event(aboutHost(host), 'Booted', 'was off or has rebooted, which has ended its guests', 'info', atMs);
+}
+
 /** Applies `hostWitnessed`. Each sighting counts once, and each outage once for all hosts. */
 export function applyHostWitnessed(
   tx: Transaction,
@@ -74,9 +80,12 @@ export function applyHostWitnessed(
   const knownCount = host.witnessed?.bootId === after.bootId ? host.witnessed.count : 0;
   const fresh = sightings.slice(Math.max(0, knownCount - after.count));
   if (fresh.length === 0) return unchanged();
-  tx.put({ ...host, witnessed: { bootId: after.bootId, count: after.count + sightings.length } });
+  const { machineBootId = host.machineBootId } = fresh.find((one) => one.type === 'boot') ?? {};
+  const witnessed = { bootId: after.bootId, count: after.count + sightings.length };
+  tx.put({ ...host, witnessed, ...(machineBootId !== undefined && { machineBootId }) });
   for (const sighting of fresh) {
     if (sighting.type === 'freeze') recordFreeze(tx, host, sighting);
+    else if (sighting.type === 'boot') recordBoot(tx, host, sighting.fromMs);
     else if (isConfined(tx.state, hostId))
       tx.event(aboutHost(host), 'NoLeader', `it knew no leader ${spanText(sighting)}`, 'info', sighting.fromMs);
     // A leader that has lost its quorum steps down, so the end of an outage has a later term.

@@ -11,7 +11,7 @@ type JoinedField =
   | ('kind' | 'id' | 'name' | 'uid' | 'generation' | 'modifiedIndex' | 'createdAtMs' | 'peerId' | 'rekeyIndex')
   | ('addresses' | 'settings' | 'vcpuOvercommit' | 'facts' | 'membership' | 'mergeTicket' | 'awaited' | 'netboot')
   | ('removed' | 'reachable' | 'trouble' | 'inOutage' | 'reachableSinceMs' | 'drain' | 'restarting')
-  | ('shutdownIndex' | 'guestsOff' | 'divergence' | 'refusal' | 'witnessed' | 'shape' | 'unmetNeeds');
+  | ('shutdownIndex' | 'guestsOff' | 'divergence' | 'refusal' | 'witnessed' | 'machineBootId' | 'shape' | 'unmetNeeds');
 
 type BroughtFields = { readonly [Field in Exclude<keyof Host, JoinedField>]: Host[Field] };
 

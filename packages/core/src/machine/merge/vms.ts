@@ -119,6 +119,7 @@ export function bringVm(arrival: Arrival, vm: Vm): Problem {
   const next = problem ?? withFreeAllocation(arrival, vm);
   if (typeof next === 'string') return next;
   arrival.tx.put(next);
+  arrival.tx.event({ kind: 'vm', name: vm.name }, 'Adopted', 'came with its host');
   for (const port of chosenPortsOf(next)) arrival.chosenPorts.add(port);
   return undefined;
 }

@@ -144,6 +144,6 @@ export function applyUserRevoke(tx: Transaction, { name, grant }: UserCommand<'u
   }
   tx.put({ ...user, grants });
   dropInvitationsBy(tx, name);
-  tx.event({ kind: 'user', name }, 'Revoked', grantText(grant));
+  tx.event({ kind: 'user', name }, 'Revoked', `no longer ${grantText(grant)}`);
   return done();
 }

@@ -2,6 +2,7 @@ import t from 'tap';
 import { presentDeclaration, specToStore } from '../../collection/described.ts';
 import { mapVolumes } from '../../model/vm/vm.ts';
 import { formerPoolNotes, poolMoveNotes } from '../../notes/pool-move.ts';
+import type { Command } from '../command.ts';
 import { said } from '../snapshot/test-cluster.ts';
 import { inPlaceRefusal } from '../vm/in-place.ts';
 import { TwoPools } from './test-pool-move.ts';
@@ -136,4 +137,21 @@ t.test('files, updates, backups and rollbacks take a moved volume as it is', asy
   cluster.stop();
   cluster.must(cluster.apply({ type: 'vmRestore', name: 'db', snapshot: cluster.all('user')[0]?.id ?? '' }));
   t.same([cluster.data.pool, volumeSpecs(withPresentPools(cluster.db))[0]?.pool], ['nvme', 'nvme']);
+});
+
+t.test("the firmware's volume goes with its disk, and stays with it after a cancellation", async (t) => {
+  const volumes = [{ name: 'data', sizeMib: 100 }];
+  class WithUefi extends TwoPools {
+    override apply(command: Command) {
+      if (command.type !== 'hostReport') return super.apply(command);
+      const qemu = { oldest: '7.0', newest: '10.0', firmwares: ['uefi' as const], tpm: false };
+      return super.apply({ ...command, facts: { ...command.facts, qemu } });
+    }
+  }
+  const cluster = new WithUefi({ source: { kind: 'inline', volumes, boot: { firmware: 'uefi' } } });
+  const targets = () => cluster.db.volumes?.map(({ poolMove }) => poolMove?.pool);
+  cluster.must(cluster.ask());
+  t.same(targets(), ['nvme', 'nvme']);
+  cluster.must(cluster.apply({ type: 'volumeMoveCancel', uid: cluster.uid() }));
+  t.same(targets(), [undefined, undefined]);
 });

@@ -175,13 +175,26 @@ export function applyVolumePoolMove(tx: Transaction, { uid, pool }: VolumeComman
   return done();
 }
 
+/** Keeps the firmware's volumes with a disk that stays. They are small, so they may have arrived already. */
+function recallCompanions(tx: Transaction, { volume, vm }: OwnedVolume, { index }: PoolMove): void {
+  if (vm === undefined || isMachineVolume(volume) || !inForce(tx.state, 9)) return;
+  for (const { uid, poolMove, place } of vmVolumes(vm).filter(isMachineVolume)) {
+    const found = volumeOf(tx.state, uid);
+    if (found !== undefined && poolMove?.index === index && poolMove.step === 'copy')
+      cancelPoolMove(tx, found, poolMove);
+    else if (place?.move === index) applyVolumePoolMove(tx, { type: 'volumePoolMove', uid, pool: volume.pool });
+  }
+}
+
 /** `volumeMoveCancel`, for a volume that moves to another pool. */
-export function cancelPoolMove(tx: Transaction, found: OwnedVolume, { pool, step }: PoolMove): Verdict {
+export function cancelPoolMove(tx: Transaction, found: OwnedVolume, move: PoolMove): Verdict {
+  const { pool, step } = move;
   const { volume } = found;
   const { uid, name, place } = volume;
   if (step === 'copy' || place === undefined) {
     storeVolume(tx, found, {});
     addVolumeEvent(tx, volume, 'MoveCancelled', `stays in the pool ${volume.pool}, as requested`);
+    recallCompanions(tx, found, move);
     return done();
   }
   // The host may have switched already. Cancelling is then allowed only if the host no longer has the target pool.
@@ -202,9 +215,10 @@ export function cancelPoolMove(tx: Transaction, found: OwnedVolume, { pool, step
   return done();
 }
 
-function failPoolMove(tx: Transaction, found: OwnedVolume, { pool }: PoolMove, why = 'its host has given up'): Verdict {
-  storeVolume(tx, found, { poolMoveFailure: { pool, message: why } });
+function failPoolMove(tx: Transaction, found: OwnedVolume, move: PoolMove, why = 'its host has given up'): Verdict {
+  storeVolume(tx, found, { poolMoveFailure: { pool: move.pool, message: why } });
   addVolumeEvent(tx, found.volume, 'MoveCancelled', `stays in the pool ${found.volume.pool}: ${why}`, 'warning');
+  recallCompanions(tx, found, move);
   return done();
 }
 

@@ -267,6 +267,8 @@ export const hostSchema = z.strictObject({
   /** Set while a command of its workers or controllers keeps being refused. */
   refusal: refusalSchema.optional(),
   witnessed: witnessedSchema.optional(),
+  /** The last boot of its machine that the history knows. */
+  machineBootId: z.string().max(64).optional(),
   /** How other hosts switch its power. Absent until a user sets it. */
   powerMethod: powerMethodSchema.optional(),
   /**

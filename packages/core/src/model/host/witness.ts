@@ -19,11 +19,15 @@ export const sightingSchema = z.discriminatedUnion('type', [
     isSinceStart: z.boolean(),
     /** A voter had announced a shutdown or a restart. */
     isPlanned: z.boolean(),
+    /** The voters whose absence the log had already. */
+    lostIds: z.array(z.int().min(1)).max(SIGHTINGS_MAX),
     /** The times without a connection to another host. One without an end has outlasted the outage. */
     absences: z
       .array(z.strictObject({ hostId: z.int().min(1), fromMs: span.fromMs, untilMs: span.untilMs.optional() }))
       .max(SIGHTINGS_MAX),
   }),
+  /** n3xd has started for the first time since this boot of the machine. */
+  z.strictObject({ type: z.literal('boot'), ...span, machineBootId: z.string().max(64) }),
   /** The fencing watchdog froze a VM. Without `isThawed`, its process ended that way. */
   z.strictObject({
     type: z.literal('freeze'),

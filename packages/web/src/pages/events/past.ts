@@ -50,7 +50,7 @@ function changedVmsTable(past: readonly VmBrief[], present: readonly VmBrief[]):
       { head: 'VM', cell: (name) => (now.has(name) ? objectLink('vm', name) : name) },
       { head: 'Then', classes: 'named', cell: (name) => state(before.get(name)) ?? dim('did not exist') },
       { head: 'Now', classes: 'named', cell: (name) => state(now.get(name)) ?? dim('deleted') },
-      { head: 'Reason then', classes: 'prose', cell: (name) => before.get(name)?.message },
+      { head: 'Reason then', classes: 'prose said', cell: (name) => before.get(name)?.message },
     ],
   });
 }

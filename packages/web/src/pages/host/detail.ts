@@ -63,7 +63,7 @@ function DrainCard({ name }: { name: string }): View {
             { head: 'VM', cell: (one) => objectLink('vm', one.name) },
             { head: 'State', cell: (one) => badge(MOVE_TONES[one.state], one.state) },
             { head: 'To', cell: (one) => objectLink('host', one.to) },
-            { head: 'Why', classes: 'prose', cell: (one) => one.text },
+            { head: 'Why', classes: 'prose said', cell: (one) => one.text },
           ],
         }),
         volumes.length > 0 && box('remark', `The drain leaves ${count(volumes.length, 'volume')} without a VM here.`),

@@ -55,7 +55,7 @@ const COLUMNS: readonly Column<RequestLine>[] = [
   { head: 'Host', classes: 'minor', cell: (one) => one.host },
   {
     head: 'Details',
-    classes: 'prose',
+    classes: 'prose said',
     cell: (one) =>
       detailsOf(one)
         .map((pair) => pair.join(' '))

@@ -105,7 +105,7 @@ function jobsCard(jobs: readonly JobView[]): View {
             cell: ({ state }) => badge(state === 'done' ? 'good' : state === 'failed' ? 'bad' : 'busy', state),
           },
           { head: 'Began', cell: (one) => age(one.createdAtMs, ' ago') },
-          { head: 'Result', classes: 'prose', cell: (one) => one.message ?? progressText(one) },
+          { head: 'Result', classes: 'prose said', cell: (one) => one.message ?? progressText(one) },
           actionColumn<JobView>(
             ({ name, endedAtMs }) =>
               endedAtMs === undefined &&

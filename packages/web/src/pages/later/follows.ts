@@ -73,7 +73,7 @@ export function FollowsPage(): View {
         { head: 'State', cell: stateBadge },
         { head: 'Deployed', cell: (one) => commitId(one.deployed?.commit) },
         { head: 'Pending', cell: (one) => commitId(one.change?.commit) },
-        { head: 'Details', classes: 'prose', cell: (one) => [one.message, box('dim', one.settings.flake)] },
+        { head: 'Details', classes: 'prose said', cell: (one) => [one.message, box('dim', one.settings.flake)] },
       ],
     }),
   );
@@ -237,7 +237,7 @@ function notes({ notes: rows = [] }: FollowDetail): View {
       columns: [
         { head: 'Commit', cell: (one) => commitId(one.commit) },
         { head: 'Object', cell: ({ kind, name }) => [dim(`${kind} `), name] },
-        { head: 'Note', classes: 'prose', cell: (one) => one.message },
+        { head: 'Note', classes: 'prose said', cell: (one) => one.message },
       ],
     }),
   );

@@ -89,7 +89,7 @@ export function useVmColumns(all: readonly VmBrief[], host?: string): Column<VmB
       /** VMs that were never backed up sort first, and those with nothing to back up last. */
       sort: (vm) => vm.backup?.atMs ?? (vm.backup ? 0 : Number.MAX_VALUE),
     },
-    { head: 'Why', classes: 'prose below', cell: whyCell },
+    { head: 'Why', classes: 'prose said below', cell: whyCell },
   ];
   return columns.filter((one) => one !== false);
 }
