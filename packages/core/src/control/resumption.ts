@@ -15,6 +15,7 @@ function anyVmWaitsAfterOutage(state: ClusterState): boolean {
 /** Proposes `clusterResumed` after an outage of the whole cluster. Times are monotonic. */
 export class Resumption {
   #isDue: boolean;
+  #hadQuorum = false;
   /**
    * The cluster's `resumedAtMs` when this leader first proposed the command. A different value means that it was
    * applied.
@@ -34,9 +35,10 @@ export class Resumption {
   /** Tracks periods without a quorum. Call this on each tick, also on a follower. */
   watch(nowMs: number, noQuorumSinceMs: number | null, isLeader: boolean): void {
     if (noQuorumSinceMs === null) {
+      this.#hadQuorum = true;
       // Another host leads, and it is up to that host to record an outage.
       if (!isLeader) this.#isDue = false;
-    } else if (nowMs - noQuorumSinceMs >= OUTAGE_MS) this.#isDue = true;
+    } else if (this.#hadQuorum && nowMs - noQuorumSinceMs >= OUTAGE_MS) this.#isDue = true;
   }
 
   plan(state: ClusterState): Decision[] {

@@ -45,7 +45,7 @@ export function* keptVolumeNotes(state: ClusterState, vm: string, spec: VmSpec, 
     const orDelete = `or delete it with \`n3xctl volume delete ${uid}\``;
     if (namesake !== undefined && namesake.from === undefined) {
       const mount = namesake.mountPoint === undefined ? '' : `,mount=${namesake.mountPoint}`;
-      const wayOut = `write the volume as name=${name},from=${uid}${mount}, add "from: ${uid}" in a file or volumes.${name}.from = "${uid}" in a flake`;
+      const wayOut = `add "from: ${uid}" in a file, volumes.${name}.from = "${uid}" in a flake, or write the volume as name=${name},from=${uid}${mount}`;
       const message = `volume ${name} starts empty: for the data of the former ${vm}, ${wayOut}, ${orDelete}`;
       yield { code: 'VolumeStartsEmpty', message };
     } else if (taken?.replaced !== undefined && taken.formerVm === vm) {

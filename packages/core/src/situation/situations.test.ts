@@ -62,9 +62,9 @@ t.test('a large cluster names no host, but the same time', async (t) => {
     const { lab, ofDb } = scene(spec);
     lab.settle();
     lab.create('idle');
+    lab.reach(1, false);
     const idle = { ...(lab.state.vm('idle') ?? lab.db), power: 'stopped' } as const;
     for (let at = 0; at < 1_000; at++) lab.state.put({ ...idle, name: `vm${at}`, uid: `uid-${at}` });
-    lab.reach(1, false);
     t.same([ofDb()?.next?.inMs, ofDb()?.next?.host], [inMs, undefined]);
   }
 });

@@ -16,6 +16,7 @@ t.test('hosts', async (t) => {
   }));
   api.on('getHost', ({ params }) => {
     if (params['name'] === 'n1') return makeHost();
+    if (params['name'] === 'n2') return two;
     throw apiError(ERROR_CODES.notFound, `host ${params['name']} does not exist`);
   });
   const socket = ['--socket', api.socket];

@@ -54,8 +54,7 @@ export function takeSnapshotsAlong(tx: Transaction, name: Vm['name'], back: Stor
  * `from` in its spec, or in an older command format.
  */
 export function rescueSnapshots(tx: Transaction, doomed: StoredVolume): void {
-  if (doomed.vmDeleted || !wasGivenUp(doomed) || isOldLine(lineOf(doomed)) || !inForce(tx.state, HAND_OVER_SINCE))
-    return;
+  if (!wasGivenUp(doomed) || isOldLine(lineOf(doomed)) || !inForce(tx.state, HAND_OVER_SINCE)) return;
   const volume = vmVolumes(tx.state.vm(doomed.formerVm) ?? {}).find(({ name }) => name === doomed.name);
   if (volume?.line !== undefined && isOldLine(volume.line)) handOver(tx, doomed, volume);
 }

@@ -22,7 +22,7 @@ function waitText(state: ClusterState, vm: Vm, from: string): string {
   const mayLoseWrites =
     vm.spec.maxLossSeconds !== undefined && vmVolumes(vm).some(({ mirror }) => mirror === undefined);
   if (!mayLoseWrites || replicaWaitSeconds(state.cluster?.settings) === 0) return 'it waits for another host';
-  return `it waits a while for ${from}, because a failover loses writes`;
+  return `it waits for ${from} before it loses writes`;
 }
 
 /**
