@@ -102,7 +102,7 @@ await t.test(
     t.equal((await once()).status.pid, first, 'with the same process');
     await until('it has said so', LEASE_MS, async () => {
       const { stdout } = await home.ctl(['events', '--kind', 'vm', '--name', 'once', '--lines', '20']);
-      return /Frozen: unhealthy: its host lost its lease/.test(stdout);
+      return /Frozen: it was frozen for \d+s, .*Thawed/s.test(stdout);
     });
     process.kill(first, 'SIGKILL');
     await until('it is left at that', LEASE_MS, async () => (await once()).phase === 'failed');

@@ -84,7 +84,7 @@ await t.test('two of three are gone: the survivor answers stale reads and says w
   t.match(write.stderr, /no quorum.*\nhint: .*n3xd recover --help/);
   const asked = await n1.ctl(['cluster', 'status', '--stale']);
   t.equal(asked.code, 0);
-  t.match(asked.stdout, /Next: +.*"n3xd recover --help"/);
+  t.match(asked.stdout, /Situation: +No quorum.*\nDetail: +.*`n3xd recover`/);
   const list = await n1.json<{ items: VmView[] }>(['vm', 'list', '--stale']);
   t.equal(list.items.length, 3);
 });

@@ -97,11 +97,12 @@ await t.test('a warning keeps the focus when an earlier message goes', async (t)
   }
   const { width = 1280, height = 720 } = page.viewportSize() ?? {};
   await page.setViewportSize({ width, height: 400 });
-  await page.waitForFunction(`(() => {
+  const isAbove = `(() => {
     scrollTo(0, document.documentElement.scrollHeight);
     const end = document.querySelector('main').lastElementChild.getBoundingClientRect().bottom;
     return end <= document.querySelector('.toasts').getBoundingClientRect().top;
-  })()`);
+  })()`;
+  await until('the page has scrolled', PATIENCE_MS, () => page.evaluate<boolean>(isAbove));
   t.pass('the end of the page scrolls above the warnings');
   await page.setViewportSize({ width, height });
   await closers.last().focus();

@@ -68,7 +68,7 @@ async function byPage(t: Test, me: Person, enter: () => Promise<unknown>): Promi
   const shown = plain(await me.dryRun());
   // The page has its own names for flags, and a button for a command with flags.
   for (const { code, message } of said) {
-    for (const part of message.split(/`[^`]*--[^`]*`|--failover \w+|--[\w-]+/))
+    for (const part of message.split(/`[^`]*--[^`]*`|--failover \w+|--[\w-]+/).filter(Boolean))
       t.match(shown, plain(part), `the page shows ${code}`);
   }
   await me.press('Cancel', 'dialog');

@@ -91,15 +91,13 @@ export function clusterText(
   const detail = phases.map(([phase, count]) => `${count} ${phase}`).join(', ');
   const { cluster, local, warnings } = status;
   const { vcpuOvercommit } = cluster.settings;
-  const { situations = [] } = status;
-  const untold = warnings.filter(({ key }) => !situations.some(({ kind, name }) => key === `${kind}/${name}/state`));
   const fields = renderFields([
-    ...situationFields(situations, paint, nowMs),
+    ...situationFields(status.situations, paint, nowMs),
     ['Cluster', `${cluster.name} (${cluster.id}), ${formatAge(cluster.createdAtMs, nowMs)} old`],
     ['Leader', status.leader === null ? paint('bad', 'none') : status.leader.name],
     ['Relay', local.relay && `${local.name} follows ${local.relay}`],
     ['Quorum', quorumText(status.quorum, status.leader !== null, paint)],
-    ...untold.map((one) => ['Warning', paint(one.severity === 'error' ? 'bad' : 'busy', warningText(one))] as const),
+    ...warnings.map((one) => ['Warning', paint(one.severity === 'error' ? 'bad' : 'busy', warningText(one))] as const),
     ...(status.follows ?? []).map((one) => ['Follow', followSummary(one, paint)] as const),
     ['Failover', printable(status.coverage ?? '')],
     [

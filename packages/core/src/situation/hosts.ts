@@ -80,7 +80,7 @@ function withoutQuorum(state: ClusterState, { name, runsAlone, quorumLostAtMs }:
     ...(quorumLostAtMs !== undefined && { sinceMs: quorumLostAtMs }),
     next:
       lacking > 0 ? { message: `Nothing can change until ${awaited} ${lacking === 1 ? 'is' : 'are'} back` } : electing,
-    ...(lacking > 0 && !isPlanned && { detail: `${alone}If that will never happen, use \`n3xd recover\`.` }),
+    ...(lacking > 0 && !isPlanned && { detail: `${alone}If the quorum is lost forever, use \`n3xd recover\`.` }),
     actions: isFreezing && isAlone ? [{ name: 'runAlone', target: name } as const] : [],
   };
 }

@@ -7,13 +7,10 @@ import { EventsPage } from '../pages/events/list.ts';
 import { HostPage } from '../pages/host/detail.ts';
 import { HostsPage } from '../pages/host/list.ts';
 import { ImagesPage } from '../pages/images.ts';
-import { NetworksPage } from '../pages/networks.ts';
 import { LocksPage, ProjectsPage, SetsPage, TokensPage } from '../pages/plain-tables.ts';
 import { RolloutPage, RolloutsPage } from '../pages/rollouts.ts';
-import { SettingsPage } from '../pages/settings.ts';
 import { VmsPage } from '../pages/vm/list.ts';
 import { VolumesPage } from '../pages/volumes.ts';
-import { WhatIfPage } from '../pages/whatif.ts';
 import { onDemand } from '../parts/on-demand.ts';
 
 export interface Section {
@@ -32,7 +29,7 @@ export interface Section {
   readonly icon: string;
 }
 
-const lazyPage = (name: `${'Audit' | 'Backups' | 'Devices' | 'Users'}Page`) =>
+const lazyPage = (name: `${'Audit' | 'Backups' | 'Devices' | 'Networks' | 'Settings' | 'Users' | 'WhatIf'}Page`) =>
   onDemand<object>(null, async () => (await import('../pages/later/pages.ts'))[name]);
 
 export const SECTIONS: readonly Section[] = [
@@ -77,7 +74,13 @@ export const SECTIONS: readonly Section[] = [
     icon: 'M2 3h12v3H2zM3 6v7h10V6M6.5 9h3',
   },
   { path: '/devices', title: 'Devices', page: lazyPage('DevicesPage'), icon: 'M4 6h8v8H4zM5.5 6V2h5v4' },
-  { path: '/networks', title: 'Networks', page: NetworksPage, wide: true, icon: 'M2 5h12l-3-3M14 11H2l3 3' },
+  {
+    path: '/networks',
+    title: 'Networks',
+    page: lazyPage('NetworksPage'),
+    wide: true,
+    icon: 'M2 5h12l-3-3M14 11H2l3 3',
+  },
   {
     path: '/events',
     title: 'Events',
@@ -85,7 +88,13 @@ export const SECTIONS: readonly Section[] = [
     apart: true,
     icon: 'M2 8a6 6 0 1 0 12 0A6 6 0 1 0 2 8M8 5v3l2 2',
   },
-  { path: '/whatif', title: 'What if', page: WhatIfPage, wide: true, icon: 'M8 14V9L3 3v3M3 3h3M8 9l5-6v3M13 3h-3' },
+  {
+    path: '/whatif',
+    title: 'What if',
+    page: lazyPage('WhatIfPage'),
+    wide: true,
+    icon: 'M8 14V9L3 3v3M3 3h3M8 9l5-6v3M13 3h-3',
+  },
   {
     path: '/rollouts',
     title: 'Rollouts',
@@ -109,7 +118,7 @@ export const SECTIONS: readonly Section[] = [
     governs: true,
     icon: 'M3 2h10v12H3zM6 5h4M6 8h4M6 11h2',
   },
-  { path: '/settings', title: 'Settings', page: SettingsPage, icon: 'M2 5h12M2 11h12M6 3v4M10 9v4' },
+  { path: '/settings', title: 'Settings', page: lazyPage('SettingsPage'), icon: 'M2 5h12M2 11h12M6 3v4M10 9v4' },
   // The menu has these only while they are in use. They are last, so that no other entry moves.
   {
     path: '/follows',

@@ -8,13 +8,13 @@ import { same } from '@n3x/core/machine/state/difference';
 import { BOOT_DEVICES, CDROMS, FIRMWARES, machineVolumes } from '@n3x/core/model/vm/boot-limits';
 import { bootOf, type VmSpec } from '@n3x/core/model/vm/vm';
 import { call, LOCAL } from '../../api/client.ts';
-import { labelOf } from '../../parts/flag-labels.ts';
 import { optionsOf } from '../common-fields.ts';
 import { checked, type Field, type Flags, type Form, type Option, type Step, type Values } from '../form.ts';
 import { imageOptions } from '../images.ts';
 import { valuesOf } from '../inputs.ts';
 import { createDiskStep } from './disks.ts';
 import { flagField, guestOf, otherFields, takes, vmFlags } from './fields.ts';
+import { labelOf } from './labels.ts';
 import { changedMeanwhile, flagsNamed, type Subject, subjectName, subjectOf, updateStep, whenField } from './update.ts';
 
 /** The rows of the tab Hardware, with the flags of each. */

@@ -6,9 +6,9 @@ import { USER_NETWORK } from '@n3x/cli/sdk/texts/attachment-text';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { call, LOCAL } from '../../api/client.ts';
 import { seesCluster } from '../../live/caller.ts';
-import { hintOf, labelOf } from '../../parts/flag-labels.ts';
 import { MORE, optionsOf } from '../common-fields.ts';
 import { type Field, type Flags, linesOf, type Option, type Values } from '../form.ts';
+import { hintOf, labelOf } from './labels.ts';
 
 /**
  * The kind of a guest. `own` is an image-based VM, `flake` has the user's flake, and `nixos` is a generated NixOS VM.

@@ -15,8 +15,8 @@ import type { VmView } from '@n3x/core/api/schemas';
 import { same } from '@n3x/core/machine/state/difference';
 import type { VmSpec } from '@n3x/core/model/vm/vm';
 import { call } from '../../api/client.ts';
-import { labelOf } from '../../parts/flag-labels.ts';
 import { commandLine, type Field, type Findings, type Flags, NO_FILES, type Step, step } from '../form.ts';
+import { labelOf } from './labels.ts';
 import { asWanted, wantedPorts } from './wanted.ts';
 
 /** What an update changes: a VM, or the template of a set. */

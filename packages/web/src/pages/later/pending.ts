@@ -2,9 +2,9 @@
 import { type PendingChange, pendingChanges, revertedSpec } from '@n3x/cli/sdk/requests/pending';
 import type { VmView } from '@n3x/core/api/schemas';
 import { call } from '../../api/client.ts';
+import { labelOf } from '../../forms/vm/labels.ts';
 import { action } from '../../parts/action.ts';
 import { box, card, dim, notice, type View } from '../../parts/elements.ts';
-import { labelOf } from '../../parts/flag-labels.ts';
 import { actionColumn, table } from '../../parts/table.ts';
 
 /**

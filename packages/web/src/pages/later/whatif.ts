@@ -3,15 +3,15 @@ import { buildsWarning, runnerText } from '@n3x/cli/sdk/texts/standby-text';
 import type { HostForecast } from '@n3x/core/api/forecast-routes';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
-import { LOCAL } from '../api/client.ts';
-import { useParameter } from '../live/address.ts';
-import { useRead } from '../live/reading.ts';
-import { ctl } from '../parts/command.ts';
-import { age, badge, box, card, choice, dim, link, meter, notice, type View } from '../parts/elements.ts';
-import { objectLink } from '../parts/objects.ts';
-import { empty, loaded, page } from '../parts/page.ts';
-import { table } from '../parts/table.ts';
-import { formatNumber, sentence } from '../parts/words.ts';
+import { LOCAL } from '../../api/client.ts';
+import { useParameter } from '../../live/address.ts';
+import { useRead } from '../../live/reading.ts';
+import { ctl } from '../../parts/command.ts';
+import { age, badge, box, card, choice, dim, link, meter, notice, type View } from '../../parts/elements.ts';
+import { objectLink } from '../../parts/objects.ts';
+import { empty, loaded, page } from '../../parts/page.ts';
+import { table } from '../../parts/table.ts';
+import { formatNumber, sentence } from '../../parts/words.ts';
 
 /**
  * The badge colour for the worst consequence of losing a host, worst first. `quorum`: the cluster stops. `uncovered`:

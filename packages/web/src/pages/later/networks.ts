@@ -1,17 +1,17 @@
 /** The networks, with their free and held addresses. */
 import type { NetworkView } from '@n3x/core/api/network-schemas';
 import { h } from 'preact';
-import { LOCAL } from '../api/client.ts';
-import { useParameter } from '../live/address.ts';
-import { useRead } from '../live/reading.ts';
-import { ctl } from '../parts/command.ts';
-import { age, badge, card, code, dim, link, type View } from '../parts/elements.ts';
-import { useListing } from '../parts/listing.ts';
-import { objectLink } from '../parts/objects.ts';
-import { empty, loaded, page } from '../parts/page.ts';
-import { table } from '../parts/table.ts';
-import { formatNumber } from '../parts/words.ts';
-import { formButton } from './form-button.ts';
+import { LOCAL } from '../../api/client.ts';
+import { useParameter } from '../../live/address.ts';
+import { useRead } from '../../live/reading.ts';
+import { ctl } from '../../parts/command.ts';
+import { age, badge, card, code, dim, link, type View } from '../../parts/elements.ts';
+import { useListing } from '../../parts/listing.ts';
+import { objectLink } from '../../parts/objects.ts';
+import { empty, loaded, page } from '../../parts/page.ts';
+import { table } from '../../parts/table.ts';
+import { formatNumber } from '../../parts/words.ts';
+import { formButton } from '../form-button.ts';
 
 /** Shows the number of free addresses in the address family that has fewer left. */
 function freeAddressesCell({ free: { ipv4 = Number.POSITIVE_INFINITY, ipv6 = ipv4 } }: NetworkView): View {

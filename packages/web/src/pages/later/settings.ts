@@ -5,16 +5,16 @@ import { replicaWaitSeconds } from '@n3x/core/model/cluster/replica-wait';
 import { otherSourcesText, pinText } from '@n3x/core/model/cluster/source-text';
 import { leaseTimingOf } from '@n3x/core/model/host/lease-timing';
 import type { SourceRole } from '@n3x/core/model/vm/built';
-import { IS_HOSTED, problemOf } from '../api/request.ts';
-import { logOut, session } from '../api/session.ts';
-import { caller, seesCluster } from '../live/caller.ts';
-import { useCell } from '../live/cell.ts';
-import { cluster } from '../live/cluster.ts';
-import { command, ctl } from '../parts/command.ts';
-import { announce } from '../parts/dialog.ts';
-import { age, box, button, card, code, fields, type View } from '../parts/elements.ts';
-import { loaded, page } from '../parts/page.ts';
-import { roles } from '../parts/words.ts';
+import { IS_HOSTED, problemOf } from '../../api/request.ts';
+import { logOut, session } from '../../api/session.ts';
+import { caller, seesCluster } from '../../live/caller.ts';
+import { useCell } from '../../live/cell.ts';
+import { cluster } from '../../live/cluster.ts';
+import { command, ctl } from '../../parts/command.ts';
+import { announce } from '../../parts/dialog.ts';
+import { age, box, button, card, code, fields, type View } from '../../parts/elements.ts';
+import { loaded, page } from '../../parts/page.ts';
+import { roles } from '../../parts/words.ts';
 
 function clusterCards({
   cluster: { settings, name, id, createdAtMs, commandFormat, sources },
