@@ -3,8 +3,9 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { testPort } from '@n3x/agent/transport/test-port';
 import type { Whoami } from '@n3x/core/api/user-schemas';
+import type { Page } from 'playwright-core';
 import t from 'tap';
-import { launch, PATIENCE_MS, settled, show } from '../web/browser.ts';
+import { launch, PATIENCE_MS, settled, show, visit } from '../web/browser.ts';
 import { person } from '../web/person.ts';
 import { Cluster, until } from './cluster.ts';
 
@@ -184,6 +185,21 @@ await t.test('a backup tells its end, and events can be read and found', { timeo
     (await rows('Events')).slice(1).filter((row) => !/\bdb\b/.test(row.replace('vm db', ' db '))),
     [],
   );
+});
+
+await t.test("a member's first page has the failed backup, and the sums of an admin's", { timeout }, async (t) => {
+  await ctl('vm create idle --memory 1G --no-ssh --wait');
+  await ctl('vm stop idle --wait');
+  const { token } = await n1.json<{ token: string }>('key create bob --role member --project default'.split(' '));
+  const member = await visit(browser, n1.socket, { key: token });
+  t.teardown(member.close);
+  await member.page
+    .getByRole('table', { name: 'Needs attention' })
+    .getByText(/backup to vault failed/)
+    .waitFor();
+  await show(page, '/');
+  const memoryOn = async (one: Page) => /Memory assigned\s*(\S+)/.exec(await one.locator('main').innerText())?.[1];
+  t.equal(await memoryOn(member.page), (await memoryOn(page)) ?? 'a sum');
 });
 
 await t.test('an open page without a quorum adds nothing to the audit log', { timeout }, async (t) => {
