@@ -181,8 +181,10 @@ await t.test('a backup tells its end, and events can be read and found', { timeo
   await me.sees('tr', 'with invitation db12db12');
   await page.getByRole('searchbox').fill('db');
   await me.sees('tr', /vm db/);
+  // The name of the test's directory is random, and no id of n3x.
+  const hasDbInPath = (row: string) => /db/i.test(directory) && row.includes(directory);
   t.same(
-    (await rows('Events')).slice(1).filter((row) => !/\bdb\b/.test(row.replace('vm db', ' db '))),
+    (await rows('Events')).slice(1).filter((row) => !/\bdb\b/.test(row.replace('vm db', ' db ')) && !hasDbInPath(row)),
     [],
   );
 });

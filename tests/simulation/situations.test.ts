@@ -24,7 +24,7 @@ function run(seed: number, schedule: string) {
 for (const [at, [name, schedule]] of Object.entries(SCHEDULES).entries()) {
   await t.test(`after ${name}, VMs start where and when n3x has said`, async (t) => {
     let keptCount = 0;
-    for (let seed = 1; seed <= 4; seed++) {
+    for (let seed = 1; seed <= 8; seed++) {
       const { verdict, counts, story } = run(10 * at + seed, schedule(`n${1 + (seed % 3)}`));
       if (!t.equal(verdict, 'passed', `seed ${seed}`)) t.comment(story());
       keptCount += counts['promisesKept'] ?? 0;

@@ -111,15 +111,14 @@ export class NotificationChecker implements ReceiverWatch {
 
   /**
    * Describes the first thing that a working receiver has not been sent yet. Returns undefined when all know exactly
-   * the current warnings.
+   * the warnings at `wallMs`, the time of the leader.
    */
-  whyNotSettled(state: ClusterState): string | undefined {
+  whyNotSettled(state: ClusterState, wallMs: number): string | undefined {
     for (const { name, queue } of state.table('channel').all()) {
       if (name === SILENT_CHANNEL) continue;
       if (queue.length > 0) return `${queue.length} notices wait for channel ${name}`;
       const shown = this.#openWarnings.get(name) ?? new Set<string>();
-      // No VM of this workload has copies, so the time does not matter.
-      const present = warningsOf(state, 0).filter((one) => one.kind !== 'channel' || one.name !== name);
+      const present = warningsOf(state, wallMs).filter((one) => one.kind !== 'channel' || one.name !== name);
       // A warning that was not sent on its own must be covered by the summary `more/CODE`.
       const wanted = new Set(present.map(({ key, code }) => (shown.has(key) ? key : `more/${code}`)));
       const unheard = [...wanted].find((key) => !shown.has(key));

@@ -59,7 +59,7 @@ export class NotificationFeature implements WorkloadFeature {
   }
 
   whyNotSettled(state: ClusterState): string | undefined {
-    return this.checker.whyNotSettled(state);
+    return this.checker.whyNotSettled(state, this.#world().leader?.clock.wallMs ?? 0);
   }
 
   start(trace: Trace): void {
