@@ -70,7 +70,9 @@ function withoutQuorum(state: ClusterState, { name, runsAlone, quorumLostAtMs }:
   const isFreezing = runsAlone !== true && [...state.vmsOnHost(self?.id ?? NONE)].some(({ spec }) => isFenced(spec));
   const isAlone = [...state.hosts()].every((host) => host === self || !host.reachable);
   const cutOff = away.length > 1 ? `If only ${name} is cut off, the others go on, and its VMs fail over. ` : '';
-  const alone = runsAlone ? `${name} runs alone: its VMs run without a quorum, until it has one again or n3xd restarts. ` : cutOff;
+  const alone = runsAlone
+    ? `${name} runs alone: its VMs run without a quorum, until it has one again or n3xd restarts. `
+    : cutOff;
   const isPlanned =
     runsAlone !== true && voters.every((host) => host.reachable || host.shutdownIndex || host.restarting);
   const electing = { message: 'Nothing can change until the voters have elected a leader' };
