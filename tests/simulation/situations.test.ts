@@ -29,7 +29,7 @@ for (const [at, [name, schedule]] of Object.entries(SCHEDULES).entries()) {
       if (!t.equal(verdict, 'passed', `seed ${seed}`)) t.comment(story());
       keptCount += counts['promisesKept'] ?? 0;
     }
-    t.ok(keptCount >= 3, `${keptCount} starts were promised`);
+    t.ok(keptCount >= 6, `${keptCount} starts were promised`);
   });
 }
 
