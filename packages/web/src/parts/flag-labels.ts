@@ -5,7 +5,7 @@ const LABELS: Readonly<Record<string, string>> = {
   'max-loss': 'Maximum data loss',
 };
 
-/** These are shown in words. Those of other programs stay as they are. */
+/** These are shown in words, also where a message quotes another program's flag of the same name. */
 const IN_WORDS = new Set(
   `failover after cloud-init disposable emulate firmware host-access hypervisor ready restart secret ssh-key stop-timeout
   abandon accept-loss add-net as at-next-start boot bridge cancel cluster credentials disk exclusive force host host-is-off image
