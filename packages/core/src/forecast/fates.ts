@@ -120,7 +120,7 @@ function whyStuck(state: ClusterState, vm: Vm, host: Host): Explanation {
 }
 
 /** Why a VM has no host. */
-function whyPending(state: ClusterState, vm: Vm, from: string): Explanation {
+export function whyPending(state: ClusterState, vm: Vm, from: string): Explanation {
   const { placement } = vm.spec;
   if (placement.host !== undefined) return pinned(placement.host);
   const strategy = strategyOf(state.cluster, findProject(state, projectOf(vm.name)), placement);

@@ -3,8 +3,8 @@ import type { LocalStatus } from '../api/schemas.ts';
 import type { Remedy, Situation } from '../api/situation-schemas.ts';
 import { NONE } from '../base/none.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { absenceOf, RESTART_TEXT } from '../model/host/absence.ts';
 import type { Host } from '../model/host/host.ts';
-import { TROUBLE_TEXT } from '../model/host/host-trouble-text.ts';
 import { isFenced } from '../model/vm/vm.ts';
 
 /** What the answering host knows beside the state. Without a leader, the state must show what that host sees itself. */
@@ -19,20 +19,20 @@ export interface Standpoint
 export type Cause = Pick<Situation, 'code' | 'severity' | 'fact' | 'sinceMs'>;
 
 /** Why a host does not run its VMs, or soon will not. Undefined while it does. */
-export function absenceOf(host: Host, { name: self, leaderId }: Standpoint): Cause | undefined {
-  const { name, membership, reachable, trouble, restarting, shutdownIndex, reachableSinceMs: sinceMs } = host;
+export function causeOf(host: Host, { name: self, leaderId }: Standpoint): Cause | undefined {
+  const { name, membership, reachable, restarting, reachableSinceMs: sinceMs } = host;
+  if (membership === 'joining' || (reachable && membership !== 'lost')) return undefined;
+  const { code, text } = absenceOf(host);
   const cause = (code: string, severity: Cause['severity'], text: string): Cause => ({
     code,
     severity,
     fact: `${name} ${text}`,
     sinceMs,
   });
-  if (membership === 'lost') return cause('HostLost', 'error', 'was lost when the cluster was recovered');
-  if (reachable || membership === 'joining') return undefined;
-  if (trouble !== undefined) return cause('HostBehind', 'error', 'does not keep up with the cluster');
-  if (shutdownIndex !== undefined) return cause('HostOff', 'warning', 'was shut down cleanly');
-  if (restarting?.cause === 'switch') return cause('HostRestarting', 'info', 'is activating another system');
-  if (restarting && restarting.cause === undefined) return cause('HostRestarting', 'info', 'is restarting n3xd');
+  if (code === 'HostOff') return cause(code, 'warning', text);
+  if (code !== 'HostUnreachable') return cause(code, 'error', code === 'HostLost' ? 'is lost' : 'does not keep up');
+  if (restarting && (restarting.cause === undefined || restarting.cause === 'switch'))
+    return cause('HostRestarting', 'info', RESTART_TEXT[restarting.cause ?? 'restart']);
   // Without a leader, the fault may be with the answering host.
   return cause('HostDown', 'error', leaderId === NONE ? `does not answer ${self}` : 'is down');
 }
@@ -47,17 +47,17 @@ export function hostRemedies({ name: target, powerMethod, trouble, inOutage, dra
 
 /** Undefined while all is well. */
 export function hostSituation(host: Host, standpoint: Standpoint): Situation | undefined {
-  const { name, membership, trouble, shutdownIndex, restarting } = host;
-  const cause = absenceOf(host, standpoint);
+  const { name, shutdownIndex, restarting } = host;
+  const cause = causeOf(host, standpoint);
   if (cause === undefined) {
     if (shutdownIndex === undefined) return undefined;
     const next = restarting && { next: { message: 'It waits for its guests' } };
-    const fact = `${name} is shutting down`;
+    const fact = `${name} ${RESTART_TEXT.shutdown}`;
     return { kind: 'host', name, code: 'HostShuttingDown', severity: 'info', fact, ...next, actions: [] };
   }
-  const advice = membership === 'lost' ? 'Join it again, or remove it from the cluster.' : undefined;
-  const detail = trouble === undefined ? advice : `It ${TROUBLE_TEXT[trouble]}.`;
-  return { kind: 'host', name, ...cause, ...(detail && { detail }), actions: hostRemedies(host) };
+  const hasAdvice = cause.code === 'HostLost' || cause.code === 'HostBehind';
+  const detail = hasAdvice && { detail: `It ${absenceOf(host).text}.` };
+  return { kind: 'host', name, ...cause, ...detail, actions: hostRemedies(host) };
 }
 
 function withoutQuorum(state: ClusterState, { name, runsAlone, quorumLostAtMs }: Standpoint) {

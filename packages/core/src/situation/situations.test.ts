@@ -38,7 +38,7 @@ t.test('a failover has one host and one time from the loss of the host on', asyn
 t.test('a VM that waits says why, once for all its disks', async (t) => {
   const { lab, ofDb } = scene({});
   lab.lose();
-  t.has(ofDb(), { next: { message: 'db waits for n1' }, detail: 'No other host has its data.' });
+  t.has(ofDb(), { next: { message: 'db waits for n1' }, detail: 'It has volumes on n1.' });
   t.same(explainPlacement(lab.state, lab.db).hosts[1]?.rules, [
     { rule: 'data', text: 'does not have its volumes, which are on n1', remedy: 'bring n1 back' },
   ]);
@@ -75,12 +75,9 @@ t.test('a host that is heard, shuts down or is off says so', async (t) => {
     for (const host of lab.state.hosts()) if (host.id === 3) lab.state.put({ ...host, trouble: undefined, ...fields });
     return all().map(({ fact, detail = '' }) => `${fact}. ${detail}`)[0];
   };
-  t.match(
-    told({ reachable: false, trouble: 'load' }),
-    /^n3 does not keep up with the cluster\. It answers, but is overloaded/,
-  );
+  t.match(told({ reachable: false, trouble: 'load' }), /^n3 does not keep up\. It answers, but is overloaded/);
   t.match(told({ trouble: 'link' }), /its link is slow.*n3xctl doctor/);
-  t.equal(told({ shutdownIndex: 5 }), 'n3 was shut down cleanly. ');
+  t.equal(told({ shutdownIndex: 5 }), 'n3 was shut down. ');
   t.equal(told({ reachable: true }), 'n3 is shutting down. ');
 });
 

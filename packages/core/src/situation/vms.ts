@@ -1,6 +1,7 @@
 /** The situation of a VM. */
 import type { Remedy, Situation } from '../api/situation-schemas.ts';
 import { NONE } from '../base/none.ts';
+import { whyPending } from '../forecast/fates.ts';
 import { hasBackup } from '../machine/backup/record.ts';
 import { chooseFailover } from '../machine/snapshot/failover.ts';
 import { newestReplica } from '../machine/snapshot/replicas.ts';
@@ -13,9 +14,8 @@ import { KEYS_PENDING } from '../model/vm/guest-keys.ts';
 import { isFenced, type Vm, type VmPhase, vmVolumes } from '../model/vm/vm.ts';
 import { VOLUMES_DIFFER } from '../model/volume/found-volumes-text.ts';
 import { isHostBound, needsNoHostData } from '../model/volume/vm-data.ts';
-import { explainUnplaceable } from '../scheduler/feasible.ts';
 import { doubtedPeerOf, doubtText } from '../scheduler/held.ts';
-import { absenceOf, type Cause, hostRemedies, type Standpoint } from './hosts.ts';
+import { type Cause, causeOf, hostRemedies, type Standpoint } from './hosts.ts';
 import { type Start, takenAtMs } from './outlook.ts';
 
 type Course = Pick<Situation, 'next' | 'detail' | 'actions'>;
@@ -87,10 +87,7 @@ function whyWaits(state: ClusterState, vm: Vm, host: Host, wallMs: number): stri
     const isYoung = chooseFailover(state, unassigned, wallMs).ok;
     return isYoung ? 'Other VMs need the room first.' : 'Its replica is older than the loss that it allows.';
   }
-  const alive = [...state.hosts()].filter(({ reachable }) => reachable);
-  const why = explainUnplaceable(unassigned, alive, state.indexes);
-  if (why?.reason === 'WaitsForData') return 'No other host has its data.';
-  return why?.parts === undefined ? 'No other host will take it.' : `No other host can take it: ${why.parts.cause}.`;
+  return `It ${whyPending(state, unassigned, host.name).message}.`;
 }
 
 function afterLoss(state: ClusterState, vm: Vm, host: Host, { leaderId, wallMs }: Standpoint, start?: Start): Course {
@@ -122,7 +119,7 @@ export function vmInOutage(state: ClusterState, vm: Vm, standpoint: Standpoint, 
   const { name, status } = vm;
   const host = hostOf(state, vm);
   if (host === undefined || vm.deleting) return undefined;
-  const cause = absenceOf(host, standpoint);
+  const cause = causeOf(host, standpoint);
   if (cause !== undefined) return { kind: 'vm', name, ...cause, ...afterLoss(state, vm, host, standpoint, start) };
   if (status.reason !== FROZEN) return beforeFreeze(vm, host, standpoint);
   const frozen: Cause = { code: FROZEN, severity: 'error', fact: `${host.name} has no lease`, sinceMs: status.sinceMs };

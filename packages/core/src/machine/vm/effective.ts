@@ -1,21 +1,12 @@
 /** The status of a VM as users see it: the last report, corrected by the state of its host. */
 
 import { DEVICE_MISSING, usedDevices } from '../../model/device/device-uses.ts';
+import { absenceOf, RESTART_TEXT } from '../../model/host/absence.ts';
 import type { Host } from '../../model/host/host.ts';
-import { TROUBLE_TEXT } from '../../model/host/host-trouble-text.ts';
-import type { RestartCause } from '../../model/host/restarting.ts';
 import { NO_ROOM } from '../../model/placement/reservation.ts';
 import { COLLIDES } from '../../model/vm/claims.ts';
 import { isFenced, type Vm, type VmPhase, type VmStatus } from '../../model/vm/vm.ts';
 import { VOLUMES_DIFFER, volumesDifferProblem } from '../../model/volume/found-volumes-text.ts';
-
-/** Why a host holds the longer lease for a restart, as text to follow its name. */
-const RESTART_CAUSE_TEXT: Readonly<Record<RestartCause | 'restart', string>> = {
-  restart: 'is restarting n3xd',
-  shutdown: 'is shutting down',
-  switch: 'is activating another system',
-  quorum: 'holds a longer lease, and is unreachable',
-};
 
 /**
  * The status to show. A VM on an unreachable host is `lost`, because its last report may be outdated. The stored record
@@ -27,21 +18,14 @@ export function effectiveStatus(vm: Vm, host: Host | undefined): VmStatus {
   const { restarting } = host ?? {};
   if (restarting !== undefined && host?.membership !== 'lost') {
     const until = `, and is restarted elsewhere ${Math.ceil(restarting.waitMs / 1000)} s after the restart began`;
-    const message = `${who} ${RESTART_CAUSE_TEXT[restarting.cause ?? 'restart']}: the VM may keep running there${isFenced(vm.spec) ? until : ''}; last seen ${vm.status.phase}`;
+    const message = `${who} ${RESTART_TEXT[restarting.cause ?? 'restart']}: the VM may keep running there${isFenced(vm.spec) ? until : ''}; last seen ${vm.status.phase}`;
     return { ...vm.status, phase: 'lost', reason: 'HostRestarting', message, sinceMs: restarting.sinceMs };
   }
-  // The most specific reason first. `trouble` is set when a host counts as unreachable although its messages reach the
-  // leader.
+  const { code = 'HostUnreachable', text = 'is unreachable' } = host === undefined ? {} : absenceOf(host);
   const lossText =
-    host?.membership === 'lost'
-      ? `was lost when the cluster was recovered: join it again, or remove it with \`n3xctl host remove ${host.name}\``
-      : host?.trouble !== undefined
-        ? TROUBLE_TEXT[host.trouble]
-        : host?.shutdownIndex !== undefined
-          ? 'was shut down'
-          : host?.inOutage && isFenced(vm.spec)
-            ? `was lost with most other agent hosts: the VM fails over after the cluster's outage-wait, or \`n3xctl host evacuate ${host.name}\``
-            : 'is unreachable';
+    code === 'HostUnreachable' && host?.inOutage && isFenced(vm.spec)
+      ? `was lost with most other agent hosts: the VM fails over after the cluster's outage-wait, or \`n3xctl host evacuate ${host.name}\``
+      : text;
   return {
     ...vm.status,
     phase: 'lost',

@@ -10,8 +10,8 @@ import type { Channel } from '../../model/channel/channel.ts';
 import { isPaused, PAUSED_TEXT } from '../../model/cluster/cluster.ts';
 import { outageWaitSeconds } from '../../model/cluster/outage.ts';
 import { DEVICE_MISSING } from '../../model/device/device-uses.ts';
+import { absenceOf } from '../../model/host/absence.ts';
 import { type Host, hasKvm } from '../../model/host/host.ts';
-import { TROUBLE_TEXT } from '../../model/host/host-trouble-text.ts';
 import { hostShapeText } from '../../model/host/shaping-text.ts';
 import { shortageText } from '../../model/host/space.ts';
 import type { Image } from '../../model/image/image.ts';
@@ -80,15 +80,12 @@ function warning({ kind, name }: About, topic: string, code: WarningCode, messag
  * restarts n3xd is expected to be away, and gets no warning here: each of these has its own time limit.
  */
 function availabilityProblem(host: Host): [WarningCode, string] | undefined {
-  const { name, membership, reachable, trouble, restarting, shutdownIndex } = host;
-  if (membership === 'lost') return ['HostLost', `${name} was lost in a recovery: join it again, or remove it`];
-  if (reachable || (membership !== 'voter' && membership !== 'learner')) return undefined;
-  // `trouble` says why a host that answers does not keep up with the log.
-  if (trouble !== undefined) return ['HostBehind', `${name} ${TROUBLE_TEXT[trouble]}`];
-  if (shutdownIndex !== undefined) return ['HostOff', `${name} was shut down cleanly, and is not back yet`];
+  const { name, membership, reachable, restarting } = host;
+  if (membership !== 'lost' && (reachable || (membership !== 'voter' && membership !== 'learner'))) return undefined;
+  const { code, text } = absenceOf(host);
   // A restart without a `cause` is one of n3xd alone.
-  if (restarting !== undefined && restarting.cause === undefined) return undefined;
-  return ['HostUnreachable', `the leader cannot reach ${name}`];
+  if (code === 'HostUnreachable' && restarting !== undefined && restarting.cause === undefined) return undefined;
+  return [code, `${name} ${text}`];
 }
 
 /**
