@@ -120,6 +120,16 @@ t.test('a rollout interrupts VMs only with reboots, and the loss of a voter can 
   t.match(ask({ ...rollout, live: true }).summary, /^the rollout completes in .*; no VM is interrupted$/);
   t.match(ask(rollout), { ok: true, summary: /4 of 4 VMs would run again/ });
   t.match(ask({ ...rollout, lost: 'n3' }, 2), { ok: false, summary: /the rollout (pauses|gets stuck)/ });
+  const resting = ClusterState.fromRecords(original.state.index, original.state.records());
+  const db = resting.vm('db');
+  assert(db !== undefined, 'db exists');
+  resting.put({ ...db, power: 'stopped', status: { ...db.status, phase: 'stopped' } });
+  const { vms } = answer(new OriginalCluster(resting, 'n1', original.atMs), { ...rollout, lost: 'n1' }, 1);
+  t.has(
+    vms.find(({ name }) => name === 'db'),
+    { isStopped: true, outcome: 'down' },
+    'a stopped VM on the lost host counts',
+  );
   t.throws(() => ask({ type: 'rollout', live: false }), { message: /^no rollout has hosts left/ });
   const state = ClusterState.fromRecords(original.state.index, original.state.records());
   const host = state.hostByName('n3');

@@ -156,14 +156,16 @@ function atRest(
   { state, atMs }: OriginalCluster,
   question: Question,
 ): Pick<WhatifAnswer, 'vms' | 'volumes' | 'summary'> {
-  const host = 'host' in question ? state.hostByName(question.host) : undefined;
-  if (host === undefined || (question.type !== 'dies' && question.type !== 'drains')) return { vms: [], summary: '' };
-  const forecast = runToEnd(forecastHost(snapshotOf(state, atMs), host, question.type));
+  const event = question.type === 'drains' ? 'drains' : 'dies';
+  const name = question.type === 'rollout' ? question.lost : question.type === event ? question.host : undefined;
+  const host = name === undefined ? undefined : state.hostByName(name);
+  if (host === undefined) return { vms: [], summary: '' };
+  const forecast = runToEnd(forecastHost(snapshotOf(state, atMs), host, event));
   const vms = forecast.vms
     .filter(({ isStopped }) => isStopped)
     .map(({ to, ...fate }) => ({ ...fate, runs: 0, hosts: to === null ? [] : [to], downMs: null, unknown: [] }));
   const volumes = forecast.volumes.slice(0, FORECAST_VMS_MAX);
-  return { vms, volumes, summary: restText(question.type, vms, forecast.volumes.length) };
+  return { vms, volumes, summary: restText(event, vms, forecast.volumes.length) };
 }
 
 /** Lists what the simulation assumes, for the user to read with the answer. */
