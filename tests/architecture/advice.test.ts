@@ -4,6 +4,7 @@ import t from 'tap';
 import { commandTree } from '../../packages/cli/src/testing/tree.ts';
 import { commandNamed } from '../../packages/cli/src/verbs/spellings.ts';
 import { declarationOf } from '../../packages/cli/src/verbs/verb.ts';
+import { flagLabel } from '../../packages/web/src/parts/flag-labels.ts';
 import { read, sources, withoutComments } from './sources.ts';
 
 const PROGRAM = commandTree();
@@ -85,4 +86,14 @@ t.test('advised commands fit their verbs', async (t) => {
   }
   t.ok(count > 500, `${count} commands were found`);
   t.same(problems, []);
+});
+
+t.test('the page has words for each flag that a message names outside of a command', async (t) => {
+  const tellers = /^packages\/(core\/src\/(?!api|runner|guest)|agent\/src\/(api|views)\/|cli\/src\/sdk\/texts\/)/;
+  const sentences = sources()
+    .filter((path) => tellers.test(path) && !/\.test\.ts$|\/test-/.test(path))
+    .flatMap((path) => withoutComments(read(path)).split('\n'))
+    .map((line) => line.replaceAll(/(n3xctl|n3xd|systemctl) .*?(\\`|[,;:.] |$)/g, ''));
+  const named = sentences.flatMap((line) => line.match(/(?<=\b[a-z]+,? (\\`)?)--[a-z][a-z-]+(?![$\w-])/g) ?? []);
+  t.same([...new Set(named)].filter((flag) => flagLabel(flag) === undefined).sort(), []);
 });

@@ -5,12 +5,16 @@ const LABELS: Readonly<Record<string, string>> = {
   'max-loss': 'Maximum data loss',
 };
 
-/** These are shown in words, also where a message quotes another program's flag of the same name. */
+/** The flags that messages name, shown in words. Others are those of another program, which a message quotes. */
 const IN_WORDS = new Set(
-  `failover after cloud-init disposable emulate firmware host-access hypervisor ready restart secret ssh-key stop-timeout
-  abandon accept-loss add-net as at-next-start boot bridge cancel cluster credentials disk exclusive force host host-is-off image
-  in-place iso keep keep-build key key-file max-unavailable mount mtu no-ssh no-start pool publish rebuild remove-device remove-net
-  remove-share replace retry select size take target to user-data vlan volume vxlan`.split(/\s+/),
+  `abandon accept-loss add-net after after-timeout apart as at-most at-next-start boot bridge cancel
+  carry-secrets cloud-init cluster cold cpu credentials delete-older-than device disk disk-bus disk-cache
+  disk-iops disk-rate disposable emulate exclusive failover firmware flake force hardware health host
+  host-access host-is-off host-loss-grace hypervisor image in-place iso keep keep-build key key-file machine
+  max-unavailable microvm module mount mtu near net net-queues nic nixpkgs no-hosts no-secrets no-ssh no-start
+  pool project prune publish ready ready-timeout rebuild removable remove-device remove-net remove-share
+  replace reserve restart retry secret secrets select share size snapshot ssh-key stop-timeout strict switch
+  system take target timeout to tpm user-data vlan volume vxlan wait withdraw-image yes`.split(/\s+/),
 );
 
 /** Takes a flag such as `--max-loss` or `--failover off`. Undefined if it is none of n3xctl. */
