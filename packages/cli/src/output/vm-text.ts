@@ -17,8 +17,8 @@ import { COPY_KINDS } from '@n3x/core/model/volume/copies';
 import { VOLUMES_DIFFER } from '@n3x/core/model/volume/found-volumes-text';
 import { RESTART_NEEDED, VOLUME_FAILED } from '@n3x/core/model/volume/hot-plug';
 import { DEFAULT_PROJECT } from '../sdk/requests/project-name.ts';
-import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
-import { volumesWaitText } from '../sdk/texts/failover-text.ts';
+import { formatAge, formatTime } from '../sdk/texts/age.ts';
+import { failoverText } from '../sdk/texts/failover-text.ts';
 import type { Followed } from '../sdk/texts/follow-changes.ts';
 import { reportFields } from '../sdk/texts/guest-report-text.ts';
 import { filesText, sourceText } from '../sdk/texts/guest-text.ts';
@@ -305,17 +305,6 @@ function placementFields({ placement, priority, reserve, disposable }: VmView['s
     ['Reserves', reserve && 'its vCPUs and memory, also while it is stopped'],
     ['Disposable', disposable === undefined ? undefined : disposable ? 'yes' : 'no'],
   ];
-}
-
-/** Says what happens to a VM when its host is lost. */
-function failoverText(vm: VmView): string {
-  const { failover, spec } = vm;
-  if (spec.failover === 'stay') return 'stay: it waits for its host, and drains do not move it';
-  if (failover === 'stay') return 'off: it waits for its host';
-  const waitText = volumesWaitText(vm);
-  if (waitText !== undefined) return waitText;
-  const grace = spec.hostLossGraceSeconds ?? 0;
-  return grace === 0 ? 'restart elsewhere' : `restart elsewhere, ${formatSpan(grace * 1000)} after its lease ends`;
 }
 
 /** Describes the build that a VM should run. Undefined unless it has had an earlier build. */

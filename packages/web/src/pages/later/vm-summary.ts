@@ -2,6 +2,7 @@
 
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
 import { portText } from '@n3x/cli/sdk/texts/attachment-text';
+import { isHighlyAvailable } from '@n3x/cli/sdk/texts/failover-text';
 import type { GuestReport } from '@n3x/core/api/guest-routes';
 import type { VmView } from '@n3x/core/api/schemas';
 import { addressTexts } from '@n3x/core/model/network/allocated-texts';
@@ -15,7 +16,6 @@ import { age, badge, box, dim, link, meter, type View } from '../../parts/elemen
 import { bytes } from '../../parts/words.ts';
 import { formButton } from '../form-button.ts';
 import { isShown, replicaProblems, snapshotButton } from '../snapshots.ts';
-import { ifHostDies, isHighlyAvailable } from '../vm/if-host-dies.ts';
 
 /** The VM, and its guest's report. */
 export interface SummaryProps {
@@ -91,7 +91,7 @@ function SnapshotCount({ vm }: { vm: VmView }): View {
  */
 function failoverOutlook(vm: VmView): View {
   const { maxLossSeconds } = vm.spec;
-  if (maxLossSeconds === undefined) return ifHostDies(vm);
+  if (maxLossSeconds === undefined) return 'it restarts on another host';
   const problems = replicaProblems(vm.replicas);
   if (problems) return [badge('warn', vm.replicas?.newest ? 'replica problem' : 'cannot fail over'), ' ', problems];
   if (!vm.replicas?.newest) return 'it has no replica yet, so it cannot fail over';

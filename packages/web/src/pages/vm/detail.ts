@@ -1,6 +1,7 @@
 /** The page of one VM. */
 
 import { formatSpan } from '@n3x/cli/sdk/texts/age';
+import { failoverText } from '@n3x/cli/sdk/texts/failover-text';
 import { cpuText, liveMigrationText, moveFields } from '@n3x/cli/sdk/texts/move-text';
 import { standbyText } from '@n3x/cli/sdk/texts/standby-text';
 import type { GuestReport } from '@n3x/core/api/guest-routes';
@@ -52,7 +53,6 @@ import { replicaState, Snapshots } from '../snapshots.ts';
 import { Usage } from '../usage.ts';
 import { VmActionBar } from './actions.ts';
 import { Builds } from './builds.ts';
-import { ifHostDies } from './if-host-dies.ts';
 import { sourceFields } from './machine.ts';
 import { Placement } from './placement.ts';
 
@@ -197,7 +197,7 @@ function Overview({ vm }: { vm: VmView }): View {
             Folders: spec.source.shares?.map(({ name, mountPoint }) => `${name} at ${mountPoint}`).join(', '),
           }),
           'Starts after': startsAfter(vm),
-          'If its host dies': prose(ifHostDies(vm)),
+          'If its host dies': prose(failoverText(vm)),
           Labels: tags(spec.labels),
         }),
         h(
