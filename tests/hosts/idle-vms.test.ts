@@ -1,4 +1,4 @@
-/** n3xd asks a real systemd about all its VMs at once, and still notices each change. */
+/** n3xd asks a real systemd nothing about VMs that do not change, and still notices each change. */
 import t from 'tap';
 import { until } from '../e2e/until.ts';
 import { Lab } from './lab.ts';
@@ -15,17 +15,23 @@ const n1 = lab.host('n1');
 for (const name of ['web-1', 'web-2', 'off']) await createVm(lab, name);
 await n1.must(['n3xctl', 'vm', 'stop', 'off', '--wait']);
 
-await t.test('VMs that do not change cost one call together', async (t) => {
+await t.test('work on one VM asks about no other, and a new unit needs no reload', async (t) => {
   await n1.write({
     'var/logging': '#!/bin/sh\necho "$*" >>/var/calls\nexec /usr/bin/systemctl "$@"\n',
     'var/calls': '',
   });
   await n1.must(['install', '-D', '/var/logging', SYSTEMCTL]);
-  const units = await until('n3xd has asked', WAIT_MS, async () => {
-    const found = (await n1.read('var/calls')).match(/microvm@\S+/g) ?? [];
-    return found.length >= 3 && found;
-  });
-  t.same([...new Set(units)], ['microvm@*.service']);
+  await createVm(lab, 'new');
+  const calls = await n1.read('var/calls');
+  t.same([...new Set(calls.match(/(?<=@)\S+/g))], ['new.service']);
+  t.notMatch(calls, /daemon-reload/);
+  t.has(await n1.unit('microvm@new.service', ['Restart']), { Restart: 'no' });
+});
+
+await t.test('a drop-in that is removed comes back', async (t) => {
+  const dropIn = '/run/systemd/system/microvm@web-2.service.d/50-n3x.conf';
+  await n1.must(['rm', dropIn]);
+  await t.resolves(until('n3xd writes it', WAIT_MS, async () => (await n1.run(['test', '-e', dropIn])).code === 0));
 });
 
 await t.test('a stopped VM whose unit is started by hand is stopped again', async (t) => {

@@ -428,6 +428,11 @@ export class FenceDirectory {
     return hasFrozen || ((await unlessMissing(readdir(join(this.path, FROZEN)))) ?? []).length > 0;
   }
 
+  /** The directory with the notes of freezes. */
+  get freezeNotes(): string {
+    return join(this.path, FROZEN);
+  }
+
   /**
    * When the watchdog stopped this process of a VM, on the boot clock. Undefined if it has not, and a user has. It writes
    * its note again at each look, and the link only once.

@@ -74,11 +74,11 @@ function isClockFailing({ clockFailures = 0 }: Guest): boolean {
 export class GuestAgents {
   readonly #guests = new Map<string, Guest>();
   readonly #journal: Pick<JournalPort, 'log'>;
-  readonly #onChange: () => void;
+  readonly #onChange: (name: string) => void;
   #balloonReads = 0;
 
-  /** `onChange` asks for a new poll of the host. */
-  constructor(journal: Pick<JournalPort, 'log'>, onChange: () => void) {
+  /** `onChange` asks for a look at a VM. */
+  constructor(journal: Pick<JournalPort, 'log'>, onChange: (name: string) => void) {
     this.#journal = journal;
     this.#onChange = onChange;
   }
@@ -112,8 +112,18 @@ export class GuestAgents {
    */
   notePause(process: GuestProcess, isPaused: boolean): void {
     const guest = this.#recordOf(process);
+    // Further attempts depend on looks at the VM.
+    const isNew = guest.clock === undefined;
     guest.clock = { attempts: 0, dueMs: 0 };
+    if (isNew) this.#onChange(guest.name);
     if (!isPaused) void this.#setClock(guest);
+  }
+
+  /** Time in ms after which {@link processPoll} has work for a guest. */
+  restMs(name: string): number {
+    const { clock, keys } = this.#guests.get(name) ?? {};
+    if (clock !== undefined) return clock.dueMs - performance.now();
+    return keys?.state === 'noAgent' ? PORT_POLL_MS : Number.POSITIVE_INFINITY;
   }
 
   /**
@@ -131,7 +141,7 @@ export class GuestAgents {
       guest.keys = { generation, state };
       guest.keysProblem = problem;
       guest.isSettingKeys = false;
-      this.#onChange();
+      this.#onChange(guest.name);
     };
     setKeys(guest, uid, wanted).then(
       () => end('confirmed'),
@@ -213,7 +223,7 @@ export class GuestAgents {
     const port = await findOpenPort(guest.pid).catch(() => undefined);
     if (port === undefined || guest.keys?.state !== 'noAgent') return;
     guest.keys = { ...guest.keys, state: 'failed' };
-    this.#onChange();
+    this.#onChange(guest.name);
   }
 
   /** Makes one attempt to set the clock, if one is due. A failure schedules the next one with a back-off. */
@@ -231,7 +241,7 @@ export class GuestAgents {
       const wasFailing = isClockFailing(guest);
       guest.clock = undefined;
       guest.clockFailures = 0;
-      if (wasFailing) this.#onChange();
+      if (wasFailing) this.#onChange(guest.name);
     } else if (agentFailureCode(failure.error) !== 'Paused' && !(failure.error instanceof CommandRefused)) {
       this.#countClockFailure(guest, failure.error);
     }
@@ -241,6 +251,6 @@ export class GuestAgents {
     guest.clockFailures = (guest.clockFailures ?? 0) + 1;
     if (guest.clockFailures !== CLOCK_ATTEMPTS) return;
     this.#journal.log('warn', 'microvm.clockNotSet', { vm: guest.name, message: describeError(error) });
-    this.#onChange();
+    this.#onChange(guest.name);
   }
 }

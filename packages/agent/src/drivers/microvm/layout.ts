@@ -149,6 +149,17 @@ export class Layout {
     return this.#options.stateDir;
   }
 
+  /** The directory of the units in the host's configuration. */
+  get systemUnits(): string {
+    return this.#options.systemUnits ?? SYSTEM_UNITS;
+  }
+
+  /** Changes when units are added or removed there, or the directory is replaced, as by `nixos-rebuild switch`. */
+  async unitsVersion(): Promise<string> {
+    const found = await unlessMissing(stat(this.systemUnits));
+    return `${found?.ino}/${found?.ctimeMs}`;
+  }
+
   /** State directory of a VM. */
   directory(name: string): string {
     assert(VM_NAME.test(name), `a microVM's name, not ${JSON.stringify(name)}`);
@@ -179,7 +190,7 @@ export class Layout {
    */
   async claim(name: string): Promise<Claim> {
     if (!(await this.isDeclarative(name))) return await this.claimByFiles(name);
-    if (!(await yieldsToN3x(this.#options.systemUnits ?? SYSTEM_UNITS, name))) return { kind: 'foreign' };
+    if (!(await yieldsToN3x(this.systemUnits, name))) return { kind: 'foreign' };
     // The VM stays n3x's until its release, and may come home for that.
     const claim = await this.claimByFiles(name);
     return claim.kind === 'managed' || (await this.hasMovedMark(name)) ? claim : { kind: 'foreign' };
@@ -187,12 +198,12 @@ export class Layout {
 
   /** Whether the host's own configuration installs a VM of this name. */
   isDeclarative(name: string): Promise<boolean> {
-    return isDeclarative(this.#options.systemUnits ?? SYSTEM_UNITS, name);
+    return isDeclarative(this.systemUnits, name);
   }
 
   /** Whether the host's own configuration starts a VM of this name. */
   isAutostarted(name: string): Promise<boolean> {
-    return isAutostarted(this.#options.systemUnits ?? SYSTEM_UNITS, name);
+    return isAutostarted(this.systemUnits, name);
   }
 
   /**
@@ -203,7 +214,7 @@ export class Layout {
     const member = this.#options.member?.();
     const { configuration, guest } = parseAttribute(attribute ?? '');
     if (guest === name && configuration === member?.state.host(member.hostId)?.name) return true;
-    return await hasUnitSettings(this.#options.systemUnits ?? SYSTEM_UNITS, name);
+    return await hasUnitSettings(this.systemUnits, name);
   }
 
   /** Whether the directory has {@link MOVED_MARK}. */

@@ -1,4 +1,4 @@
-/** Reads a built runner's `share/microvm`, and checks whether it can run next to the other VMs of this host. */
+/** Reads a built runner's `share/microvm`, and checks whether it can run on this host. */
 
 import { join } from 'node:path';
 import { SYSTEM_LINK, TEMPLATE_LINK } from '@n3x/core/guest/fill-template';
@@ -10,8 +10,6 @@ import { open, readdir, readFile, readlink, stat } from '../../base/disk.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists, isMissing, unlessMissing } from '../../base/files.ts';
 import { readStored } from '../../base/guarded-files.ts';
-import { findForeignProcesses } from './foreign-process.ts';
-import type { Layout } from './layout.ts';
 
 /** Facts in a runner package (microvm.nix lib/runner.nix). */
 export interface RunnerFacts {
@@ -123,34 +121,4 @@ export async function refuseWithoutKvm(name: string, runner: string, devices = H
   if (mayEmulate && !(await readFile(join(runner, 'bin/microvm-run'), 'latin1')).includes('-enable-kvm')) return;
   const message = `${name} needs KVM, and this host has no ${devices[0]}: enable virtualization in its firmware, or run \`n3xctl vm migrate ${name}\``;
   throw new DriverFailure('KvmMissing', message, true);
-}
-
-/**
- * Refuses to start a VM whose runner needs a name that another running VM of this host uses. A second VM with the same
- * tap name would take the first one's tap away, and a second one with the same vsock id would not start. Throws
- * `Collision`.
- */
-export async function refuseCollisions(layout: Layout, name: string, runner: string): Promise<void> {
-  const mine = await readRunner(runner);
-  for (const other of await layout.names()) {
-    if (other === name) continue;
-    // Only a booted runner uses its names. An installed one may be about to change.
-    const booted = await layout.readLink(other, 'booted');
-    if (booted === undefined) continue;
-    // When another cluster's VM has ended, nobody removes its link.
-    const claim = await layout.claim(other);
-    const isLeft = claim.kind === 'foreign' && claim.left !== undefined;
-    if (isLeft && (await findForeignProcesses(layout.directory(other))).length === 0) continue;
-    const theirs = await readRunner(booted);
-    const shared = [
-      ...mine.interfaces.filter((id) => theirs.interfaces.includes(id)).map((id) => `the interface ${id}`),
-      ...mine.macs.filter((mac) => theirs.macs.includes(mac)).map((mac) => `the MAC address ${mac}`),
-      ...mine.pciDevices.filter((device) => theirs.pciDevices.includes(device)).map((device) => `the device ${device}`),
-      ...(mine.vsockCid !== undefined && mine.vsockCid === theirs.vsockCid ? [`the vsock id ${mine.vsockCid}`] : []),
-    ];
-    if (shared.length > 0) {
-      const what = shared.join(' and ');
-      throw new DriverFailure('Collision', `${what} of ${name} is in use by the microVM ${other} on this host`, true);
-    }
-  }
 }

@@ -13,6 +13,7 @@ async function host(t: Test) {
   while ((await readProcess(pid))?.state !== 'T') await sleep(5);
   const thaws: { name: string; untilMs: number; end(isInTime: boolean): void }[] = [];
   const frozen = new FrozenVms(() => ({
+    freezeNotes: '',
     frozenAtMs: async () => 1,
     thaw: (name, _run, untilMs) => new Promise((end) => thaws.push({ name, untilMs, end })),
   }));

@@ -1,4 +1,5 @@
 /** The VMs that the fencing watchdog has frozen: finds them, thaws them, and counts the time that they have lost. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { bootMs } from '../../base/boot-clock.ts';
 import { readProcess } from '../../base/process-identity.ts';
 import { Slots } from '../../base/slots.ts';
@@ -8,7 +9,11 @@ import type { Run } from '../microvm/marker.ts';
 /** Maximum number of concurrent thaws. Each must end within a lease, so they must not slow each other down. */
 const THAWS_MAX = 4;
 
-type Fence = Pick<FenceDirectory, 'frozenAtMs' | 'thaw'>;
+/** Time in ms between two looks at the processes around a freeze, and for how long they go on after its last sign. */
+const FOLLOW_POLL_MS = 250;
+const FOLLOW_MS = 3_000;
+
+type Fence = Pick<FenceDirectory, 'frozenAtMs' | 'thaw' | 'freezeNotes'>;
 /** Reads the current run of a VM, which is its process. Null without one. */
 type ReadRun = () => Promise<Pick<Run, 'id' | 'pid'> | null>;
 
@@ -39,9 +44,45 @@ export class FrozenVms {
   readonly #slots = new Slots(THAWS_MAX);
   /** The VMs whose thaw is under way. */
   readonly #thawRequests = new Map<string, ThawRequest>();
+  /** Set while {@link follow} polls, on the clock of `performance.now()`. */
+  #followsUntilMs: number | undefined;
 
   constructor(fence: () => Fence) {
     this.#fence = fence;
+  }
+
+  /** The directory that changes just before a freeze. */
+  get notes(): string {
+    return this.#fence().freezeNotes;
+  }
+
+  /**
+   * Calls `onChange` for each process that is frozen or continued, until none has been frozen for a while. The kernel tells
+   * only a parent of that, so it polls.
+   */
+  follow(
+    pids: () => ReadonlyMap<string, number>,
+    onChange: (name: string) => void,
+    onError: (error: unknown) => void,
+  ): void {
+    const isFollowing = this.#followsUntilMs !== undefined;
+    this.#followsUntilMs = performance.now() + FOLLOW_MS;
+    if (isFollowing) return;
+    const run = async (): Promise<void> => {
+      while (performance.now() < (this.#followsUntilMs ?? 0)) {
+        for (const [name, pid] of pids()) {
+          const wasFrozen = this.has(name);
+          // A user may have stopped it too, so the fencing watchdog's note decides.
+          const mayDiffer = wasFrozen !== ((await readProcess(pid))?.state === 'T');
+          if (mayDiffer && wasFrozen !== (await this.poll(name, pid))) onChange(name);
+          if (wasFrozen) this.#followsUntilMs = performance.now() + FOLLOW_MS;
+        }
+        await sleep(FOLLOW_POLL_MS, undefined, { ref: false });
+      }
+    };
+    run()
+      .catch(onError)
+      .finally(() => (this.#followsUntilMs = undefined));
   }
 
   /** Checks whether the VM's process is frozen. `pid` is undefined when it has none. */

@@ -38,6 +38,7 @@ import { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { thawGuest } from '../guests/guest-freeze.ts';
 import { resumeGuest } from '../guests/guest-pause.ts';
 import { RunningGuests } from '../guests/running-guests.ts';
+import { Collisions } from '../microvm/collisions.ts';
 import { readGuest } from '../microvm/guest-file.ts';
 import { Layout } from '../microvm/layout.ts';
 import type { Marker } from '../microvm/marker.ts';
@@ -88,8 +89,9 @@ export class MicrovmDriver implements DriverPort {
   readonly sources: SourceKeeper;
   readonly #frozen = new FrozenVms(() => this.#options.fence);
   readonly #queue = new KeyedQueue();
+  readonly #collisions = new Collisions(() => this.#lastObserved ?? []);
   /** Admits builds according to the host's free memory. */
-  readonly #buildRoom = new BuildRoom(() => this.observeAgain());
+  readonly #buildRoom = new BuildRoom(() => this.#reportAgain());
   /**
    * The name of the VM that an action is for, by the action's abort signal. A build has only that signal when it asks
    * for memory.
@@ -121,7 +123,7 @@ export class MicrovmDriver implements DriverPort {
   readonly transfers: Transfers;
   /** Activates new NixOS systems in running guests, without a reboot. */
   readonly #switches: Switches;
-  #lastObserved: readonly ObservedVm[] = [];
+  #lastObserved: readonly ObservedVm[] | undefined;
   /** The processes of the managed VMs, as of the last check. */
   readonly processes = () => this.#observer.processes;
   /** Measures the host, and the VMs that n3x manages on it. */
@@ -148,9 +150,9 @@ export class MicrovmDriver implements DriverPort {
     this.userFilter = options.userFilter;
     this.#barriers = choice.kind === 'systemd' ? new StopBarriers(exec, journal) : undefined;
     const deviceContext = { layout, journal, hasUnits: choice.kind === 'systemd', signal: this.#abort.signal };
-    const onChange = () => this.observeAgain();
+    const onChange = () => this.#reportAgain();
     this.#devices = options.devices && new VmDevices({ ...options.devices, ...deviceContext, onChange });
-    this.agents = new GuestAgents(journal, () => this.#observer.refresh());
+    this.agents = new GuestAgents(journal, (name) => this.#observer.refresh(name));
     this.guests = new RunningGuests(layout, (marker) => this.#supervisorOf(marker), this.agents);
     this.transfers = new Transfers({
       layout,
@@ -158,9 +160,7 @@ export class MicrovmDriver implements DriverPort {
       volumes: options.volumes,
       cluster: () => options.cluster?.(),
       supervisorOf: (marker) => this.#supervisorOf(marker),
-      // Report the last observation again with the new state, because a paused guest must not wait for a poll of all
-      // VMs.
-      onChange: () => this.#abort.signal.aborted || this.#report(this.#lastObserved),
+      onChange,
     });
     this.#switches = new Switches({
       layout,
@@ -168,7 +168,7 @@ export class MicrovmDriver implements DriverPort {
       nix: () => this.#settings.nix,
       probe: (guest, probe) => this.#observer.ask(guest, probe),
       forwards: (guest) => this.#observer.forwardedPorts(guest),
-      onChange: () => this.#observer.refresh(),
+      onChange: (name) => this.#observer.refresh(name),
     });
     const log = (event: string, fields: Readonly<Record<string, unknown>>) =>
       options.journal.log('warn', event, fields);
@@ -179,7 +179,7 @@ export class MicrovmDriver implements DriverPort {
         return options.fence;
       },
       environment,
-      onExit: () => this.#observer.refresh(),
+      onExit: (name) => this.#observer.refresh(name),
       log,
     });
     this.#systemd = new SystemdSupervisor({
@@ -239,6 +239,11 @@ export class MicrovmDriver implements DriverPort {
     this.#options.onObserved(explained.map((vm) => this.transfers.withTransfer(vm)));
   }
 
+  /** Reports the last observation with a new state of the driver's own parts. */
+  #reportAgain(): void {
+    if (this.#lastObserved !== undefined && !this.#abort.signal.aborted) this.#report(this.#lastObserved);
+  }
+
   /** Creates the actions for this host's VMs and for builds in advance. Both share one limit of concurrent builds. */
   #makeActions(settings: BuildSettings): [own: VmActions, standby: VmActions] {
     const limits = [settings, new Slots(settings.maxBuilds)] as const;
@@ -255,6 +260,7 @@ export class MicrovmDriver implements DriverPort {
       probes: options.probes,
       transfers: this.transfers,
       switches: this.#switches,
+      collisions: this.#collisions,
       get fence() {
         return options.fence;
       },
@@ -343,13 +349,13 @@ export class MicrovmDriver implements DriverPort {
       if (newRunner !== undefined) await this.#adoption().install(vm.name, newRunner);
       await this.#adoption().adopt(vm, examined);
     });
-    await this.#observer.observe();
+    await this.#observer.observe(vm.name);
   }
 
   /** Stops managing a VM, which keeps running. */
   async release(name: string, uid: string): Promise<void> {
     await this.#queue.run(name, () => this.#adoption().release(name, uid));
-    await this.#observer.observe();
+    await this.#observer.observe(name);
   }
 
   /**
@@ -426,7 +432,7 @@ export class MicrovmDriver implements DriverPort {
     this.#observer.observeAgain();
   }
 
-  /** The next check reads again which volumes the guests have. */
+  /** Reads again which volumes the guests have. */
   volumesChanged(): void {
     this.#observer.volumesChanged();
   }
@@ -435,7 +441,7 @@ export class MicrovmDriver implements DriverPort {
   async gotVolume(name: string, volume: HostVolume): Promise<void> {
     const vm = this.#watched.find((one) => one.name === name);
     if (vm !== undefined) await markN3xOnly(this.#layout, { ...vm, volumes: [{ ...volume, writer: 0 }] });
-    this.volumesChanged();
+    this.#observer.volumesChanged(name);
   }
 
   /** Starts to watch. The first report follows. */
@@ -488,9 +494,9 @@ export class MicrovmDriver implements DriverPort {
       }
       this.#builds.delete(token);
       if (action.type === 'remove') this.kept.refresh();
-      if (action.type === 'plug') this.#observer.volumesChanged();
+      if (action.type === 'plug') this.#observer.volumesChanged(name);
       // Report the action's effect first, so that whoever learns of the completion finds current facts.
-      await this.#observer.observe();
+      await this.#observer.observe(name);
       if (!this.#abort.signal.aborted) this.#options.onDone(token, outcome);
     });
   }
@@ -506,7 +512,7 @@ export class MicrovmDriver implements DriverPort {
       journal.log('info', 'microvm.thawed', { vm: name, frozenMs: Math.round(this.#frozen.totalFrozenMs(name)) });
       // A snapshot may have paused the guest just before the freeze, and given up waiting for it.
       this.#recoverGuests();
-      await this.#observer.observe();
+      await this.#observer.observe(name);
     };
     thaw().catch((error) => journal.log('warn', 'microvm.notThawed', { vm: name, message: describeError(error) }));
   }

@@ -1,4 +1,4 @@
-import { chmod, mkdir, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ObservedVm } from '@n3x/core/ports/driver';
 import t, { type Test } from 'tap';
@@ -50,7 +50,7 @@ async function started(t: Test, scripts: Readonly<Record<string, (directory: str
     await observer.observe();
     return seen;
   };
-  return { directory, layout, supervisor, observer, inspect };
+  return { directory, layout, fence, supervisor, observer, inspect, seen: () => seen };
 }
 
 t.test('a VM counts as running until n3xd has recorded how it ended', async (t) => {
@@ -84,16 +84,34 @@ t.test('a guest that is paused on a full disk is unhealthy until there is room',
   t.match(await inspect(), { process: { pid } });
 });
 
-t.test('a list of VMs that comes during the first look at a process causes another look', async (t) => {
-  const { layout, observer, inspect } = await started(t, { 'microvm-run': () => 'exec sleep 1000' });
-  const refreshes = t.capture(observer, 'refresh');
-  const names = await layout.names();
-  layout.names = async () => {
-    observer.watch([{ name: 'vm', uid: 'other' } as never]);
-    return names;
-  };
+t.test('a new entry in the list of VMs causes a look at that VM alone', async (t) => {
+  const { observer, inspect } = await started(t, { 'microvm-run': () => 'exec sleep 1000' });
   const pid = (await inspect())?.process?.pid;
   t.teardown(() => pid !== undefined && process.kill(pid, 'SIGKILL'));
-  await inspect();
-  t.equal(refreshes().length, 1);
+  const refreshes = t.capture(observer, 'refresh');
+  const list = [{ name: 'vm', uid: 'other' }, { name: 'elsewhere' }] as never;
+  observer.watch(list);
+  observer.watch(list);
+  t.same(
+    refreshes().map(({ args }) => args),
+    [['vm']],
+  );
+});
+
+t.test('what happens to a VM is noticed without a request', async (t) => {
+  const { layout, fence, observer, seen } = await started(t, { 'microvm-run': () => 'exec sleep 1000' });
+  await fence.restore();
+  observer.start();
+  await eventually(async () => seen()?.process !== undefined);
+  const pid = seen()?.process?.pid ?? 0;
+  await fence.noteFreeze('vm', pid, 0);
+  process.kill(pid, 'SIGSTOP');
+  await eventually(async () => seen()?.frozen === true);
+  process.kill(pid, 'SIGCONT');
+  await eventually(async () => seen()?.frozen === undefined);
+  await symlink('/', layout.path('vm', 'current'));
+  await eventually(async () => seen()?.currentRunner === '/');
+  process.kill(pid, 'SIGKILL');
+  await eventually(async () => seen()?.process === undefined);
+  t.has(seen(), { lastExit: { signal: 'SIGKILL' } });
 });

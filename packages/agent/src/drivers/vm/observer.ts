@@ -1,5 +1,5 @@
 /**
- * Finds the VMs on the host by inspecting it, runs their probes, and reports changes. A run is one process of a VM. The
+ * Inspects the VMs that `vm-watch.ts` chooses, runs their probes, and reports changes. A run is one process of a VM. The
  * current run is recorded in the VM's marker, n3x's file in its directory. A guest's condition is whether it is ready
  * and healthy, and `said` is the last error text that explains it.
  */
@@ -12,7 +12,8 @@ import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import { isMigrationUnderWay } from '@n3x/core/ports/live';
 import { readdir } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
-import { readProcess, ticksMs } from '../../base/process-identity.ts';
+import { ticksMs } from '../../base/process-identity.ts';
+import { DEEP_REST_MS, type Look } from '../../base/sleepers.ts';
 import { Watcher } from '../../base/watcher.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { agentAnswers, type GuestProcess } from '../guest-agent/port.ts';
@@ -41,12 +42,7 @@ import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
 import type { Switches } from './switch/switches.ts';
 import { UnmanagedGuests } from './unmanaged-guests.ts';
 import { UsedVolumes, volumeUidsOf } from './used-volumes.ts';
-
-/** Time in ms between two full checks, and between two checks of the known processes. */
-const FULL_POLL_MS = 3000;
-const QUICK_POLL_MS = 250;
-/** Log sizes and QEMU's state of healthy guests are checked once per this many full checks. */
-const UPKEEP_EVERY = 5;
+import { AWAKE_MS, DOZE_MS, VmWatch } from './vm-watch.ts';
 
 /** Bytes read of a command's output. */
 const COMMAND_OUTPUT_BYTES = 4096;
@@ -56,7 +52,7 @@ export interface ObserverOptions {
   readonly layout: Layout;
   readonly supervisorOf: (marker: Marker) => Supervisor;
   /** Finds the processes of microVMs that n3x does not manage. */
-  readonly supervisor: Pick<Supervisor, 'findForeign'>;
+  readonly supervisor: Pick<Supervisor, 'findForeign' | 'pathsOf'>;
   readonly frozen: FrozenVms;
   /** For pausing guests before their disks are full. */
   readonly store?: Pick<VolumeStore, 'pools' | 'driver'>;
@@ -67,9 +63,6 @@ export interface ObserverOptions {
   readonly onObserved: (vms: readonly ObservedVm[]) => void;
   readonly onError: (error: unknown) => void;
 }
-
-/** The function that inspects the VMs of each supervisor, cached for one check. */
-type InspectorCache = Map<Supervisor, Supervisor['inspect']>;
 
 /** The probe loop of one run, and the VM's settings with which it was started. */
 interface ProbedRun {
@@ -84,6 +77,8 @@ interface Inspection {
   readonly process: RunningProcess | undefined;
   /** What the VM reports about live migration, emulation and fencing. */
   readonly live: Pick<ObservedVm, 'bootState' | 'transfer' | 'emulated' | 'fenceIndex'>;
+  /** Whether its unit or its registration with the fencing watchdog needs another look. */
+  readonly isUnsettled?: boolean;
 }
 
 /** Watches the VMs of a host. */
@@ -93,12 +88,14 @@ export class Observer {
     inspect: () => this.#poll(),
     report: (vms) => this.#options.onObserved(vms),
     onError: (error) => this.#options.onError(error),
-    pollMs: FULL_POLL_MS,
+    pollMs: () => this.#watch.nextMs,
   });
-  #quickTimer: NodeJS.Timeout | undefined;
+  readonly #watch: VmWatch<ObservedVm | undefined>;
   readonly #probes = new Map<string, ProbedRun>();
   /** Tracks the guests that QEMU has stopped executing, for example because their pool is full. */
-  readonly #stalled = new StalledGuests(() => this.refresh());
+  readonly #stalled = new StalledGuests((pid) => {
+    for (const [name, one] of this.#runningPids) if (one === pid) this.refresh(name);
+  });
   /** What each guest shows by its console and its reboots, by pid. */
   readonly #signs = new Map<number, GuestSigns>();
   /** By pid. Null for a guest that needs none, or that n3x cannot pause. */
@@ -109,65 +106,78 @@ export class Observer {
   /** Pids at the last check, by VM. */
   #runningPids = new Map<string, number>();
   #watched = new Map<string, DriverVm>();
-  #pollCount = 0;
   /** The processes of managed VMs at the last check. */
   processes: readonly VmProcess[] = [];
 
   constructor(options: ObserverOptions) {
     this.#options = options;
     this.#volumes = new UsedVolumes(options.layout);
-    this.#places = new PlainPlaces(options.layout, () => this.refresh(), options.onError);
+    this.#places = new PlainPlaces(options.layout, (name) => this.refresh(name), options.onError);
     this.#unmanaged = new UnmanagedGuests(options.supervisor);
+    const { layout, supervisor, frozen } = options;
+    this.#watch = new VmWatch({
+      layout,
+      pathsOf: (name) => [
+        layout.directory(name),
+        layout.path(name, CONSOLE_LOG),
+        layout.path(name, 'current/bin'),
+        ...supervisor.pathsOf(name),
+      ],
+      look: (name) => this.#look(name),
+      freezeNotes: () => frozen.notes,
+      onFreezeNote: () => this.#followFreezes(),
+      onDue: () => void this.#watcher.observe(),
+    });
   }
 
-  /** Starts periodic checks. */
+  /** Starts to watch. */
   start(): void {
     void this.#watcher.start();
-    this.#quickTimer = setInterval(() => void this.#quickPoll(), QUICK_POLL_MS);
   }
 
   /** Stops reporting. */
   stop(): void {
-    void this.#watcher.stop();
-    clearInterval(this.#quickTimer);
-    for (const probed of this.#probes.values()) probed.loop.stop();
-    this.#probes.clear();
-    this.#forgetOthers(new Set());
-    this.#options.agents?.close();
+    const end = (): void => {
+      this.#watch.close();
+      this.#runningPids = new Map();
+      for (const probed of this.#probes.values()) probed.loop.stop();
+      this.#probes.clear();
+      this.#forgetOthers(new Set());
+      this.#options.agents?.close();
+    };
+    // A look that is under way may begin new watches.
+    void this.#watcher.stop().then(end);
+    end();
   }
 
   /** Sets which VMs to probe, and how. Replaces the previous list. */
   watch(vms: readonly DriverVm[]): void {
     const before = this.#watched;
     this.#watched = new Map(vms.map((vm) => [vm.name, vm]));
-    this.#refreshIfOutdated(before);
+    for (const name of new Set([...before.keys(), ...this.#watched.keys()]))
+      if (this.#watch.has(name) && !same(before.get(name), this.#watched.get(name))) this.refresh(name);
   }
 
-  /**
-   * Schedules a check if the entry of a running VM in the watch list has changed. Other entries do not matter, and a
-   * check reads the files of all VMs.
-   */
-  #refreshIfOutdated(before: ReadonlyMap<string, DriverVm>): void {
-    if ([...this.#runningPids.keys()].some((name) => !same(before.get(name), this.#watched.get(name)))) this.refresh();
-  }
-
-  /** Schedules a check that reports even without a change. */
+  /** Looks at all VMs, and reports even without a change. */
   observeAgain(): void {
+    this.#watch.wake();
     void this.#watcher.observeAndReport();
   }
 
-  /** The next check reads again which volumes the guests have. */
-  volumesChanged(): void {
-    this.#volumes.forget(0);
+  /** Reads again which volumes a guest has, or without a name all guests. */
+  volumesChanged(name?: string): void {
+    this.#volumes.forget(name);
+    this.refresh(name);
   }
 
-  /** Schedules a check soon. */
-  refresh(): void {
-    void this.observe();
+  /** Like {@link observe}, without waiting. */
+  refresh(name?: string): void {
+    void this.observe(name);
   }
 
-  /** Checks the host, and resolves once its current state is reported. */
-  observe(): Promise<void> {
+  /** Looks at a VM, or without a name at all, and resolves once the result is reported. */
+  observe(name?: string): Promise<void> {
+    this.#watch.wake(name);
     return this.#watcher.observe();
   }
 
@@ -186,21 +196,13 @@ export class Observer {
   }
 
   async #poll(): Promise<ObservedVm[]> {
-    const { layout } = this.#options;
-    const found: ObservedVm[] = [];
-    const running = new Map<string, number>();
-    const watched = this.#watched;
-    const surveys: InspectorCache = new Map();
-    this.#pollCount += 1;
-    if (this.#pollCount % UPKEEP_EVERY === 0) this.#volumes.forget();
-    for (const name of await layout.names()) {
-      const vm = await this.#observeVm(name, surveys);
-      if (vm === undefined) continue;
-      if (vm.process !== undefined) running.set(name, vm.process.pid);
-      found.push(await this.#places.describe(vm, watched.get(name)));
-    }
-    this.#places.endCheck();
-    this.#unmanaged.forgetUnused();
+    const found = (await this.#watch.pass()).filter((vm) => vm !== undefined);
+    const running = new Map(found.flatMap(({ name, process }) => (process ? [[name, process.pid] as const] : [])));
+    const names = new Set(found.map(({ name }) => name));
+    this.#places.endCheck(names);
+    this.#unmanaged.keep(names);
+    this.#volumes.keep(names);
+    this.#watch.watchEnds(new Map([...running, ...this.#unmanaged.pids()]));
     for (const [name, probed] of this.#probes) {
       // A frozen or paused guest answers no probe, and that must not count against it.
       const pid = running.get(name);
@@ -209,13 +211,20 @@ export class Observer {
       this.#probes.delete(name);
     }
     this.#runningPids = running;
-    // The watch list may have changed during this check.
-    this.#refreshIfOutdated(watched);
+    if (found.some(({ frozen }) => frozen)) this.#followFreezes();
     this.processes = found.flatMap(({ name, managed, process, bootedRunner: runner }) =>
       managed === undefined || process === undefined ? [] : { name, uid: managed.uid, pid: process.pid, runner },
     );
     this.#forgetOthers(new Set(running.values()));
     return this.#options.agents?.processPoll(found) ?? found;
+  }
+
+  #followFreezes(): void {
+    this.#options.frozen.follow(
+      () => this.#runningPids,
+      (name) => this.refresh(name),
+      this.#options.onError,
+    );
   }
 
   #forgetOthers(pids: ReadonlySet<number>): void {
@@ -241,9 +250,38 @@ export class Observer {
     return this.#roomGuards.get(pid) ?? undefined;
   }
 
-  async #observeVm(name: string, surveys: InspectorCache): Promise<ObservedVm | undefined> {
+  async #look(name: string): Promise<Look<ObservedVm | undefined>> {
+    const inspection = await this.#inspect(name);
+    const vm = await this.#observeVm(name, inspection);
+    if (vm === undefined) return { found: undefined, restMs: DEEP_REST_MS };
+    const { found, restMs } = await this.#places.describe(vm, this.#watched.get(name));
+    return { found, restMs: Math.min(restMs, this.#restOf(found, inspection)) };
+  }
+
+  /** Time in ms after which a VM needs another look, although it has given no sign. */
+  #restOf(vm: ObservedVm, { claim, process, isUnsettled }: Inspection): number {
+    // Without units, a foreign VM starts without a sign. Whether one was left by another cluster depends on the state.
+    if (claim.kind !== 'managed') return vm.unmanagedRun === undefined || vm.managed ? DOZE_MS : DEEP_REST_MS;
+    const { run } = claim.marker;
+    if (process === undefined) return run !== null || vm.bootedRunner !== undefined ? AWAKE_MS : DEEP_REST_MS;
+    const isBusy =
+      isUnsettled ||
+      vm.frozen ||
+      isMigrationUnderWay(vm.transfer) ||
+      this.#isWorrying(claim.marker, process.pid) ||
+      this.#signs.get(process.pid)?.isBetweenBoots;
+    const agentMs = this.#options.agents?.restMs(vm.name) ?? DEEP_REST_MS;
+    return isBusy ? AWAKE_MS : Math.max(AWAKE_MS, Math.min(DEEP_REST_MS, agentMs, this.#stalled.restMs(process.pid)));
+  }
+
+  /** Whether the guest may stand still. While it stops or is unhealthy, a stop must learn soon that it cannot shut down. */
+  #isWorrying({ run }: Marker, pid: number): boolean {
+    if (run?.stopping === true || run?.unhealthySaid !== undefined) return true;
+    return this.#roomGuards.get(pid)?.pause !== undefined || !this.#stalled.isExecuting(pid);
+  }
+
+  async #observeVm(name: string, { claim, process, live }: Inspection): Promise<ObservedVm | undefined> {
     const { layout, frozen } = this.#options;
-    const { claim, process, live } = await this.#inspect(name, surveys);
     await frozen.poll(name, process?.pid);
     const frozenAtMs = frozen.frozenAtMs(name);
     const thawedAtMs = process && this.#continuedAtMs(name, process.pid);
@@ -253,11 +291,10 @@ export class Observer {
     // cluster or host left it.
     if (claim.kind === 'foreign') {
       const { left } = claim;
-      const run = await this.#unmanaged
-        .observe(name, links, this.#pollCount % UPKEEP_EVERY === 0)
-        .catch(this.#options.onError);
+      const run = await this.#unmanaged.observe(name, links).catch(this.#options.onError);
       return { name, ...(left && { managed: managedOf(left, layout) }), ...links, ...run, ready: false };
     }
+    this.#unmanaged.forget(name);
     // A managed VM without a mark, which names its cluster and host, gets one now.
     if (claim.mark === undefined) await layout.sign(layout.directory(name));
     const running = process ?? endingProcess(claim.marker);
@@ -300,32 +337,28 @@ export class Observer {
   }
 
   /** Finds out who owns a VM. For a managed one, it finds the process and does the periodic upkeep. */
-  async #inspect(name: string, surveys: InspectorCache): Promise<Inspection> {
+  async #inspect(name: string): Promise<Inspection> {
     const { layout, supervisorOf, frozen } = this.#options;
     let claim = await layout.claim(name);
     if (claim.kind !== 'managed') return { claim, process: undefined, live: {} };
     const supervisor = supervisorOf(claim.marker);
-    const inspect = surveys.get(supervisor) ?? (await supervisor.survey?.()) ?? supervisor.inspect.bind(supervisor);
-    surveys.set(supervisor, inspect);
-    const process = await inspect(name, claim.marker);
+    const process = await supervisor.look(name, claim.marker);
     const live = await observeLive(layout, name, process?.pid);
-    const isUpkeepDue = this.#pollCount % UPKEEP_EVERY === 0;
     const guard = process && (await this.#roomGuardOf(name, process.pid));
     guard?.expectIn(this.#watched.get(name)?.volumes?.map(({ pool }) => pool) ?? []);
     // Asking QEMU may resume the guest, which must not happen during a freeze or a live migration.
     if (process !== undefined && !frozen.has(name) && !isMigrationUnderWay(live.transfer)) {
-      // Ask at every check while the guest is stopping or unhealthy, because a stop must learn soon that the guest
-      // cannot shut down.
-      const isUrgent = claim.marker.run?.stopping === true || claim.marker.run?.unhealthySaid !== undefined;
-      const mayStand = guard?.pause !== undefined || !this.#stalled.isExecuting(process.pid);
-      if (isUpkeepDue || isUrgent || mayStand) this.#askHypervisor(name, process.pid);
+      if (this.#isWorrying(claim.marker, process.pid) || this.#stalled.isDue(process.pid))
+        this.#askHypervisor(name, process.pid);
     }
-    // This limits the size of the console's log.
-    if (isUpkeepDue) await supervisor.limitConsoleLog(name);
+    await supervisor.limitConsoleLog(name);
     // Read the marker again, because the supervisor may just have recorded the end of a run.
     if (process !== undefined || claim.marker.run !== null) claim = await layout.claim(name);
-    const fenceIndex = process && claim.kind === 'managed' && (await this.#keepFenced(name, claim.marker, process.pid));
-    return { claim, process, live: fenceIndex ? { ...live, fenceIndex } : live };
+    if (process === undefined || claim.kind !== 'managed') return { claim, process, live };
+    const vm = this.#watched.get(name);
+    if (vm?.uid !== claim.marker.uid) return { claim, process, live };
+    if (!(await this.#keepFenced(vm, claim.marker, process.pid))) return { claim, process, live, isUnsettled: true };
+    return { claim, process, live: vm.fenceIndex ? { ...live, fenceIndex: vm.fenceIndex } : live };
   }
 
   /**
@@ -351,7 +384,7 @@ export class Observer {
     probed.loop.stop();
     this.#probes.delete(name);
     await this.#storeCondition(name, probed.runId, UNPROBED);
-    this.refresh();
+    this.refresh(name);
   }
 
   #processOf(
@@ -397,16 +430,15 @@ export class Observer {
 
   /**
    * Renews the VM's registration with the fencing watchdog, which may have been removed along with its directory. The
-   * VM has a `fenceIndex` while the cluster changes whether it is fenced. This returns that index as a confirmation,
-   * once the registration matches.
+   * VM has a `fenceIndex` while the cluster changes whether it is fenced, which is reported as a confirmation. Returns
+   * whether the registration matches.
    */
-  async #keepFenced(name: string, marker: Marker, pid: number): Promise<number | undefined> {
-    const vm = this.#watched.get(name);
-    if (vm === undefined || vm.uid !== marker.uid) return undefined;
+  async #keepFenced(vm: DriverVm, marker: Marker, pid: number): Promise<boolean> {
+    const { name } = vm;
     const isChanging = vm.fenceIndex !== undefined;
     try {
       // Keep a frozen guest registered, because only a registered guest can be thawed.
-      if (isChanging && !vm.fenced && (await this.#options.frozen.poll(name, pid))) return undefined;
+      if (isChanging && !vm.fenced && (await this.#options.frozen.poll(name, pid))) return false;
       if (isChanging) await markN3xOnly(this.#options.layout, vm);
       const rules = {
         fenced: vm.fenced,
@@ -415,11 +447,10 @@ export class Observer {
         graceMs: vm.graceMs ?? 0,
         notified: vm.spec.readiness.type === 'notify',
       };
-      const isKept = await this.#options.supervisorOf(marker).keepFenced(name, marker, rules, isChanging);
-      return isKept ? vm.fenceIndex : undefined;
+      return await this.#options.supervisorOf(marker).keepFenced(name, marker, rules, isChanging);
     } catch (error) {
       this.#options.onError(error);
-      return undefined;
+      return false;
     }
   }
 
@@ -498,7 +529,7 @@ export class Observer {
   async #onConditionChanged(name: string, runId: string, condition: Condition): Promise<void> {
     if (this.#probes.get(name)?.runId !== runId) return;
     await this.#storeCondition(name, runId, condition);
-    await this.observe();
+    await this.observe(name);
   }
 
   /** Stores the condition, so that a restarted daemon continues from it. */
@@ -521,26 +552,6 @@ export class Observer {
     const claim = await this.#options.layout.claim(name);
     if (claim.kind !== 'managed') return '';
     return await this.#options.supervisorOf(claim.marker).consoleText(name, claim.marker);
-  }
-
-  /**
-   * Notices quickly when a process has ended, even one that is not a child of this daemon, or when it was frozen or
-   * thawed.
-   */
-  async #quickPoll(): Promise<void> {
-    try {
-      const { frozen } = this.#options;
-      for (const [name, pid] of this.#runningPids) {
-        const state = (await readProcess(pid))?.state;
-        if (state === undefined) return this.refresh();
-        const wasFrozen = frozen.has(name);
-        // The state `T` means stopped. If that disagrees with the last poll, ask whether the fencing watchdog's freeze
-        // has really changed.
-        if (wasFrozen !== (state === 'T') && wasFrozen !== (await frozen.poll(name, pid))) return this.refresh();
-      }
-    } catch (error) {
-      this.#options.onError(error);
-    }
   }
 }
 

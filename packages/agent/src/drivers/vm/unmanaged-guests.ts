@@ -4,8 +4,12 @@ import { readProcess } from '../../base/process-identity.ts';
 import { readInterfaces } from '../microvm/runner-macs.ts';
 import type { Supervisor } from './supervise/supervisor.ts';
 
-/** The process that the last search has found for a microVM. Both fields are absent if it has found none. */
+/** Units keep the link `booted` while a guest runs. Without that link, a search is repeated only after this time in ms. */
+const SEARCH_MS = 15_000;
+
+/** The last search for a microVM, with the process that it has found. */
 interface Searched {
+  readonly atMs: number;
   readonly pid?: number | undefined;
   readonly startTicks?: string | undefined;
 }
@@ -14,41 +18,46 @@ interface Searched {
 export class UnmanagedGuests {
   readonly #supervisor: Pick<Supervisor, 'findForeign'>;
   readonly #searched = new Map<string, Searched>();
-  readonly #observed = new Set<string>();
 
   constructor(supervisor: Pick<Supervisor, 'findForeign'>) {
     this.#supervisor = supervisor;
   }
 
   /**
-   * Observes one microVM. Units keep the link `booted` while a guest runs. Without that link, a microVM that was not
-   * running is searched again only if `isThorough`. Rejects if the search fails.
+   * Observes one microVM. Rejects if the search fails.
    */
   async observe(
     name: string,
     { currentRunner, bootedRunner }: Pick<ObservedVm, 'currentRunner' | 'bootedRunner'>,
-    isThorough: boolean,
   ): Promise<Pick<ObservedVm, 'unmanagedRun'>> {
-    this.#observed.add(name);
     const runner = bootedRunner ?? currentRunner;
-    if (runner === undefined || !(await this.#runs(name, isThorough || bootedRunner !== undefined))) return {};
+    if (runner === undefined || !(await this.#runs(name, bootedRunner !== undefined))) return {};
     return { unmanagedRun: { macs: (await readInterfaces(runner)).macs } };
   }
 
-  async #runs(name: string, mayHaveStarted: boolean): Promise<boolean> {
+  async #runs(name: string, isBooted: boolean): Promise<boolean> {
     const last = this.#searched.get(name);
     if (last?.pid !== undefined && (await readProcess(last.pid))?.startTicks === last.startTicks) return true;
-    if (last !== undefined && last.pid === undefined && !mayHaveStarted) return false;
-    this.#searched.set(name, {});
+    const atMs = performance.now();
+    if (last !== undefined && last.pid === undefined && !isBooted && atMs - last.atMs < SEARCH_MS) return false;
+    this.#searched.set(name, { atMs });
     const pid = (await this.#supervisor.findForeign(name))?.pid;
     const startTicks = pid === undefined ? undefined : (await readProcess(pid))?.startTicks;
-    if (startTicks !== undefined) this.#searched.set(name, { pid, startTicks });
+    if (startTicks !== undefined) this.#searched.set(name, { atMs, pid, startTicks });
     return pid !== undefined;
   }
 
-  /** Forgets the microVMs that were not observed since the last call. */
-  forgetUnused(): void {
-    for (const name of this.#searched.keys()) if (!this.#observed.has(name)) this.#searched.delete(name);
-    this.#observed.clear();
+  /** The processes that were found, by name. */
+  *pids(): Generator<readonly [string, number]> {
+    for (const [name, { pid }] of this.#searched) if (pid !== undefined) yield [name, pid];
+  }
+
+  forget(name: string): void {
+    this.#searched.delete(name);
+  }
+
+  /** Forgets all other microVMs. */
+  keep(names: ReadonlySet<string>): void {
+    for (const name of this.#searched.keys()) if (!names.has(name)) this.forget(name);
   }
 }

@@ -25,7 +25,7 @@ t.test('the kernel tells which images are open, and the links tell the rest', as
   t.same(await used.of('db', undefined, ''), [data, log]);
   t.same(await used.of('db', process.pid, ''), [{ ...data, isOpen: true }, log]);
   await rm(layout.path('db', 'data.img'));
-  used.forget(0);
+  used.forget();
   t.same(await used.of('db', process.pid, ''), [{ uid: 'v5-0', name: 'v5-0', isOpen: true }, log]);
   await unlinkOthers(layout, 'db', [data]);
   t.same(await readdir(layout.directory()), ['mine.img'], 'only links to volumes are removed');

@@ -94,15 +94,21 @@ export class UsedVolumes {
   async of(vm: string, pid: number | undefined, run: string): Promise<readonly UsedVolume[]> {
     const key = `${pid}/${run}`;
     const last = this.#cache.get(vm);
-    if (last?.key === key) return last.volumes;
+    if (last?.key === key && performance.now() - last.atMs < FRESH_MS) return last.volumes;
     const volumes = await this.#read(vm, pid);
     this.#cache.set(vm, { key, volumes, atMs: performance.now() });
     return volumes;
   }
 
-  /** Drops the cached lists that are older than `ageMs`. */
-  forget(ageMs = FRESH_MS): void {
-    for (const [vm, { atMs }] of this.#cache) if (performance.now() - atMs >= ageMs) this.#cache.delete(vm);
+  /** Drops the cached list of a VM, or without a name all. */
+  forget(vm?: string): void {
+    if (vm === undefined) this.#cache.clear();
+    else this.#cache.delete(vm);
+  }
+
+  /** Drops the lists of all other VMs. */
+  keep(vms: ReadonlySet<string>): void {
+    for (const vm of this.#cache.keys()) if (!vms.has(vm)) this.#cache.delete(vm);
   }
 
   async #read(vm: string, pid: number | undefined): Promise<UsedVolume[]> {

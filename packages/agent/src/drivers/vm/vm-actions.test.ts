@@ -5,6 +5,7 @@ import { bootMs } from '../../base/boot-clock.ts';
 import { scratch } from '../../base/test-scratch.ts';
 import { FenceDirectory } from '../fence/fence-directory.ts';
 import { nixSystem } from '../host/facts.ts';
+import { Collisions } from '../microvm/collisions.ts';
 import { Layout } from '../microvm/layout.ts';
 import { VolumeDriver } from '../storage/volume-driver.ts';
 import { FrozenVms } from './frozen-vms.ts';
@@ -45,6 +46,7 @@ t.test(
       nix: { add: () => Promise.reject(new Error('nothing is built')) },
       probes: { kvm: false, qemu: undefined },
       hasUnits: false,
+      collisions: new Collisions(() => []),
       allQemus: () => [],
       layout,
       fence,

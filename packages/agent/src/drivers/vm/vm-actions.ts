@@ -19,18 +19,18 @@ import type { SwitchAction } from '@n3x/core/ports/switch';
 import { rm } from '../../base/disk.ts';
 import { DriverFailure, noLeaseText } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
-import { KeyedQueue } from '../../base/keyed-queue.ts';
 import { ROOTS } from '../../nix/nix-build.ts';
 import type { VmDevices } from '../devices/vm-devices.ts';
 import type { FenceDirectory } from '../fence/fence-directory.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { readBuilt, writeBuilt } from '../microvm/built-file.ts';
+import type { Collisions } from '../microvm/collisions.ts';
 import { handOverSockets } from '../microvm/guard-directory.ts';
 import { readGuest, writeGuest } from '../microvm/guest-file.ts';
 import { MOVED_MARK, movedText } from '../microvm/host-units.ts';
 import { type Marker, type StartCause, withoutStart } from '../microvm/marker.ts';
 import { markN3xOnly } from '../microvm/n3x-only.ts';
-import { readForwards, refuseCollisions, refuseWithoutKvm } from '../microvm/runner.ts';
+import { readForwards, refuseWithoutKvm } from '../microvm/runner.ts';
 import { attachSecrets, detachSecrets, type SecretDisks } from '../microvm/secrets-link.ts';
 import { writeTaps } from '../microvm/taps-file.ts';
 import { reserveVirtiofsFiles } from '../microvm/virtiofs.ts';
@@ -65,6 +65,7 @@ export interface ActionContext extends MachineHost {
   readonly hasUnits: boolean;
   readonly transfers: Transfers;
   readonly switches?: Switches;
+  readonly collisions: Pick<Collisions, 'boot'>;
   readonly secrets?: SecretDisks | undefined;
   readonly devices?: VmDevices | undefined;
   readonly userFilter?: Pick<UserFilter, 'start'> | undefined;
@@ -94,7 +95,6 @@ export interface ActionContext extends MachineHost {
 /** The actions on VMs of one host. All reject with a `DriverFailure` or a system error. */
 export class VmActions {
   readonly #context: ActionContext;
-  readonly #launchQueue = new KeyedQueue();
 
   constructor(context: ActionContext) {
     this.#context = context;
@@ -393,11 +393,7 @@ export class VmActions {
   async #launch(action: Extract<DriverAction, { type: 'start' }>, runner: string, firings: number): Promise<void> {
     const { vm, restarts, again = false } = action;
     const { layout } = this.#context;
-    // Check for collisions and set `booted` in one step, so that two simultaneous starts see each other.
-    await this.#launchQueue.run('host', async () => {
-      await refuseCollisions(layout, vm.name, runner);
-      await layout.setLink(vm.name, 'booted', runner);
-    });
+    await this.#context.collisions.boot(layout, vm.name, runner);
     await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch }));
     await forgetLostLease(layout, vm.name);
     await markN3xOnly(layout, vm);

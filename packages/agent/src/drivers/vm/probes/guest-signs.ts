@@ -51,6 +51,11 @@ export class GuestSigns {
     this.#source = source;
   }
 
+  /** Whether its vCPUs are gone, and the next ones have not come yet. */
+  get isBetweenBoots(): boolean {
+    return this.#goneSinceMs !== undefined;
+  }
+
   /**
    * Checks for a reboot, and reads the console if it has new output. `wasReady` is what the probes have found so far.
    */

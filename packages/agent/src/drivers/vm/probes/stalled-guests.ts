@@ -14,6 +14,7 @@ import { hasEnded } from '../../microvm/storage-daemon.ts';
 import { LineSocket } from '../../qmp/line-socket.ts';
 import { controlSocket, resolveProcessPath, storageDaemonSocket } from '../../qmp/process-arguments.ts';
 import { Qmp } from '../../qmp/qmp.ts';
+import { DOZE_MS } from '../vm-watch.ts';
 import type { RoomGuard } from './room-guard.ts';
 
 /** Time in ms to wait after a resume. By then, a write that still fails has paused the guest again. */
@@ -23,18 +24,22 @@ const ANSWER_TIMEOUT_MS = 2_000;
 const SOCKET_WAIT_MS = 20_000;
 /** Time in ms for which QEMU may wait for its keeper. That gives up earlier, unless a disk hangs. */
 const SAVING_MS = 30_000;
+/** Time in ms between two questions about a guest that runs. They take its only control socket. */
+const ASK_MS = 15_000;
 const TPM_LOST = 'its TPM has ended: check that its pool has free space, and restart the VM';
 const NEARLY_FULL =
   'the guest is paused, because the disk with its images is nearly full: free some space on this host, and the guest continues';
 const RAN_FULL =
   'the disk with its images ran full before the guest was paused, so it may have lost writes: free some space on this host, and then check its files';
 
-/** What is wrong with a guest. Empty if nothing is. */
+/** What is wrong with a guest. */
 interface Finding {
   readonly runState?: string;
   readonly problem?: string | undefined;
   /** Since when its keeper has been seen saving the changes of its disks (../start/keeper.pl), on the boot clock. */
   readonly savingSinceMs?: number;
+  /** `told`: its keeper gives a sign when QEMU stops it. `mute`: its process has no socket to ask. */
+  readonly contact?: 'told' | 'mute';
 }
 
 /** Whether n3x has paused the guest for a snapshot. */
@@ -68,7 +73,7 @@ async function resumeAndExamine(
   onContinued?: () => void,
 ): Promise<Finding> {
   const socket = await controlSocket(pid);
-  if (socket === undefined) return {};
+  if (socket === undefined) return { contact: 'mute' };
   using qmp = await Qmp.greet(await LineSocket.open(socket, signal), ANSWER_TIMEOUT_MS, SOCKET_WAIT_MS);
   let runState = await qmp.runState();
   // Do not resume a guest whose drive has switched to the unfinished copy of a moving volume. Its writes there could be
@@ -87,7 +92,7 @@ async function resumeAndExamine(
   if (runState === 'shutdown' && isKept && bootMs() - savingSinceMs < SAVING_MS) return { savingSinceMs };
   const tpm = devices.find(({ label }) => label === 'swtpm');
   const problem = tpm?.filename.startsWith('disconnected:') ? TPM_LOST : undefined;
-  if (runState === 'running') return { problem };
+  if (runState === 'running') return { problem, ...(isKept && tpm === undefined && { contact: 'told' }) };
   const { message } = standstillOf(runState);
   return { runState, problem: problem === undefined ? message : `${message}; ${problem}` };
 }
@@ -99,9 +104,11 @@ async function resumeAndExamine(
 export class StalledGuests {
   readonly #pendingQueries = new Map<number, AbortController>();
   readonly #findings = new Map<number, Finding & { readonly continuedAtMs: number | undefined }>();
-  readonly #onChange: () => void;
+  /** When each was last asked, on the clock of `performance.now()`, and whether a sign has come too early for a question since. */
+  readonly #asked = new Map<number, { readonly atMs: number; isOwed?: true }>();
+  readonly #onChange: (pid: number) => void;
 
-  constructor(onChange: () => void) {
+  constructor(onChange: (pid: number) => void) {
     this.#onChange = onChange;
   }
 
@@ -125,9 +132,27 @@ export class StalledGuests {
     return this.#findings.has(pid) && this.runState(pid) === undefined;
   }
 
+  /** Call this at each look at a guest that runs. If it is too early for a question, one is owed. */
+  isDue(pid: number): boolean {
+    const asked = this.#asked.get(pid);
+    if (asked === undefined || this.#findings.get(pid)?.contact === 'mute') return true;
+    asked.isOwed = true;
+    // A look may come a little early.
+    return performance.now() - asked.atMs >= 0.9 * ASK_MS;
+  }
+
+  /** Time in ms until the next question is due, unless the guest gives a sign. */
+  restMs(pid: number): number {
+    const { atMs = 0, isOwed } = this.#asked.get(pid) ?? {};
+    const { contact } = this.#findings.get(pid) ?? {};
+    if (contact === 'mute') return Number.POSITIVE_INFINITY;
+    return atMs + (contact === 'told' && !isOwed ? DOZE_MS : ASK_MS) - performance.now();
+  }
+
   /** Forgets all other processes, and aborts their pending queries. */
   keep(pids: ReadonlySet<number>): void {
     for (const pid of this.#findings.keys()) if (!pids.has(pid)) this.#findings.delete(pid);
+    for (const pid of this.#asked.keys()) if (!pids.has(pid)) this.#asked.delete(pid);
     for (const [pid, asking] of this.#pendingQueries) if (!pids.has(pid)) asking.abort();
   }
 
@@ -139,15 +164,21 @@ export class StalledGuests {
     if (this.#pendingQueries.has(pid)) return;
     const asking = new AbortController();
     this.#pendingQueries.set(pid, asking);
+    this.#asked.set(pid, { atMs: performance.now() });
     const previous = this.#findings.get(pid);
     // If another client holds the control socket, or the process has ended, the next attempt will tell.
     const { signal } = asking;
     const examining = guard ? examineByHttp(pid, signal, guard) : resumeAndExamine(pid, signal, previous, onContinued);
     const finding = await examining.catch(() => undefined);
     this.#pendingQueries.delete(pid);
-    if (finding === undefined) return;
+    if (finding === undefined) {
+      // The process may have become QEMU since it was found to have no socket.
+      if (previous?.contact === 'mute' && this.#findings.delete(pid)) this.#onChange(pid);
+      return;
+    }
     const hasContinued = previous?.runState !== undefined && finding.runState === undefined;
     this.#findings.set(pid, { ...finding, continuedAtMs: hasContinued ? bootMs() : previous?.continuedAtMs });
-    if (finding.problem !== previous?.problem) this.#onChange();
+    const hasSocketNow = previous?.contact === 'mute' && finding.contact !== 'mute';
+    if (finding.problem !== previous?.problem || hasSocketNow) this.#onChange(pid);
   }
 }

@@ -67,6 +67,8 @@ sub message {
   sysread($qemu, $unread, 65_536, length $unread) or return until $unread =~ /\n/;
   (local $_, $unread) = split /\n/, $unread, 2;
   my $message = value();
+  # n3xd watches the VM's directory, and a full disk still takes a new time.
+  utime(undef, undef, '.') if ($message->{event} // '') =~ /^(STOP|RESUME)$/;
   $has_shut_down = 1 if ($message->{event} // '') eq 'SHUTDOWN';
   return $message;
 }

@@ -204,6 +204,14 @@ export class DirectSupervisor implements Supervisor {
     return found;
   }
 
+  look(name: string, marker: Marker): Promise<RunningProcess | undefined> {
+    return this.inspect(name, marker);
+  }
+
+  pathsOf(): readonly string[] {
+    return [];
+  }
+
   async consoleText(name: string, marker: Marker): Promise<string> {
     return await consoleEnd(this.#layout.directory(name), marker.run?.consoleOffset ?? 0);
   }

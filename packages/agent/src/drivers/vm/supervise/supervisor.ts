@@ -49,8 +49,10 @@ export interface Supervisor {
   stop(name: string, timeoutMs: number, limitMs?: () => number, spares?: boolean): Promise<void>;
   /** The process of a VM, found by inspecting the host. */
   inspect(name: string, marker: Marker): Promise<RunningProcess | undefined>;
-  /** A cheaper {@link inspect} for one pass over all VMs. It may miss a process that others start after this call. */
-  survey?(): Promise<Supervisor['inspect']>;
+  /** A cheaper {@link inspect}. It may miss a process that others have started, until one of the VM's files shows it. */
+  look(name: string, marker: Marker): Promise<RunningProcess | undefined>;
+  /** The paths outside of a VM's directory whose change needs a look at it. */
+  pathsOf(name: string): readonly string[];
   /** Whether the guest's systemd has reported that it is ready, and not that it is stopping. */
   notified(name: string): Promise<Answer>;
   /** The process of a microVM that n3x does not manage. Rejects when the process is ambiguous. */

@@ -34,7 +34,7 @@ begin() {
 case $verb in
   cat) echo "ConditionPathExists=/state/%i/current/bin/microvm-run" ;;
   start) rm -f stopped; if [ -e late ]; then : >queued; elif [ ! -e fail ] && [ ! -e never ]; then begin; fi ;;
-  daemon-reload) rm -f unloaded; cat units/*/50-n3x.conf >>loaded 2>/dev/null; : ;;
+  daemon-reload) rm -f unloaded; cat units/*/50-n3x.conf 2>/dev/null | tee in-force >>loaded ;;
   is-system-running) if [ -e stopping ]; then echo stopping; exit 1; else echo running; fi ;;
   stop)
     case $unit in
@@ -43,7 +43,7 @@ case $verb in
     esac ;;
   kill) kill -9 "$(cat pid)" ;;
   show)
-    case $2 in *=NeedDaemonReload) [ -e unloaded ] && echo NeedDaemonReload=yes || echo NeedDaemonReload=no; exit ;; esac
+    case $2 in *,Environment) [ -e unloaded ] || grep -s ^Environment= in-force; exit 0 ;; esac
     echo "Type=$(cat type 2>/dev/null || echo simple)"
     if [ -e queued ]; then
       # Loaded anew for this start, with its conditions not looked at yet.
@@ -157,11 +157,21 @@ t.test('a unit whose start waits in the queue of systemd has not been refused', 
   t.equal((await supervisor.inspect('web', await marker()))?.pid, await pid());
 });
 
-t.test('a survey from before a start does not end that run', async (t) => {
-  const { supervisor, marker, pid, runner } = await setUp(t);
-  const inspect = await supervisor.survey();
+t.test('a look asks systemd only when a process has gone, or may have come', async (t) => {
+  const { supervisor, marker, pid, runner, directory, layout, exec } = await setUp(t);
+  const look = async () => {
+    await writeFile(join(directory, 'calls'), '');
+    const found = await supervisor.look('web', await marker());
+    return [found?.pid, (await readFile(join(directory, 'calls'), 'utf8')) !== ''];
+  };
+  t.same(await look(), [undefined, false]);
   await supervisor.start('web', runner, cause(0));
-  t.equal((await inspect('web', await marker()))?.pid, await pid());
+  t.same(await look(), [await pid(), false]);
+  await writeFile(layout.path('web', 'off'), '');
+  await eventually(async () => !(await isAlive(await pid())));
+  t.same(await look(), [undefined, true]);
+  await exec(['systemctl', 'start', 'microvm@web.service'], { timeoutMs: 10_000 });
+  t.same(await look(), [await pid(), true], 'started by hand');
 });
 
 t.test('a guest that obeys is stopped before systemd restarts it', async (t) => {

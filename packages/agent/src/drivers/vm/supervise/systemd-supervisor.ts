@@ -8,9 +8,10 @@
 
 import { join } from 'node:path';
 import { PassThrough, Readable, type Writable } from 'node:stream';
-import { type Exec, exec, type RunResult } from '../../../base/exec.ts';
+import { lstat } from '../../../base/disk.ts';
+import { type Exec, exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
-import { exists } from '../../../base/files.ts';
+import { exists, unlessMissing } from '../../../base/files.ts';
 import { type TailOptions, tailLogs } from '../../../base/log-file.ts';
 import { readBootId, readProcess } from '../../../base/process-identity.ts';
 import { pause } from '../../../base/waiting.ts';
@@ -35,10 +36,13 @@ import { NotifyingRunners } from './notifying-runners.ts';
 import { type Exit, recordRunEnd } from './run-end.ts';
 import { killReason, requestShutdown, stopIgnored } from './shutdown-request.ts';
 import { freezableRun, type RunningProcess, type ShownCopies, type Supervisor, type UnitRules } from './supervisor.ts';
-import { changeCopies, changeUnit, restoreUnit, setWanted } from './unit-drop-in.ts';
+import { Systemctl } from './systemctl.ts';
+import { changeCopies, changeUnit, dropInDirectory, restoreUnit, setWanted } from './unit-drop-in.ts';
 import { exitOf, hasStopped, parseUnit, UNIT_PROPERTIES, type UnitState } from './unit-state.ts';
 
-const CALL_TIMEOUT_MS = 30_000;
+const JOURNAL_TIMEOUT_MS = 30_000;
+/** systemd keeps a link `invocation:UNIT` there while a unit runs, for its journal. */
+const RUNNING_UNITS = '/run/systemd/units';
 /** Helper units that prepare something on the host for a VM. While one is active, its script does not run again. */
 const HELPERS = [
   'microvm-tap-interfaces',
@@ -74,6 +78,7 @@ export class SystemdSupervisor implements Supervisor {
   readonly #options: SystemdSupervisorOptions;
   readonly #log: SystemdSupervisorOptions['log'];
   readonly #exec: Exec;
+  readonly #systemctl: Systemctl;
   readonly #runtimeUnits: string;
   readonly #starting = new Set<string>();
   /**
@@ -89,6 +94,7 @@ export class SystemdSupervisor implements Supervisor {
     this.#options = options;
     this.#log = options.log;
     this.#exec = options.exec ?? exec;
+    this.#systemctl = new Systemctl(this.#exec);
     this.#runtimeUnits = options.runtimeUnits ?? RUNTIME_UNITS;
   }
 
@@ -120,12 +126,12 @@ export class SystemdSupervisor implements Supervisor {
       await this.#layout.updateMarker(name, (marker) => withStart(marker, cause, run));
       await this.#forbidRestarts(name, cause);
       const { conditionAt } = await this.#unitState(name);
-      // A unit that failed too often refuses to start.
-      await this.#systemctl(['reset-failed', unitOf(name)]);
-      const started = await this.#systemctl(['start', '--no-block', unitOf(name)]);
+      // A unit that was started too often refuses to start. Without that time, systemd has forgotten its starts.
+      if (conditionAt !== '0') await this.#systemctl.shared(['reset-failed'], unitOf(name));
+      const started = await this.#systemctl.shared(['start', '--no-block'], unitOf(name));
       const why = started.code === 0 ? await this.#waitStarted(name, runner, conditionAt) : started.stderr.trim();
       if (why !== undefined) {
-        await this.#systemctl(['stop', '--no-block', unitOf(name)]);
+        await this.#systemctl.shared(['stop', '--no-block'], unitOf(name));
         // It stays registered with the fencing watchdog, because some of its processes may still be ending.
         await this.#finishRun(name, undefined);
         throw new DriverFailure('StartFailed', `${unitOf(name)} does not start: ${why}`, true);
@@ -168,11 +174,11 @@ export class SystemdSupervisor implements Supervisor {
       });
     }
     // With a stop job queued, systemd does not restart the unit, however its process ends.
-    await this.#systemctl(['stop', '--no-block', unitOf(name)]);
+    await this.#systemctl.shared(['stop', '--no-block'], unitOf(name));
     if ((await this.#unitState(name)).mainPid > 0) {
       if (timeoutMs > 0 && limitMs() > 0)
         this.#log('microvm.stoppedHard', { vm: name, signal: 'SIGKILL', ...killReason(wasAsked) });
-      await this.#systemctl(['kill', '--signal=SIGKILL', unitOf(name)]);
+      await this.#systemctl.run(['kill', '--signal=SIGKILL', unitOf(name)]);
     }
     if (
       !(await this.#waitFor(
@@ -197,30 +203,28 @@ export class SystemdSupervisor implements Supervisor {
     // While systemd waits to restart the unit's process, the run has not ended.
     if (marker.run !== null && hasStopped(unit)) {
       // A VM that a power loss or a shutdown of the host ended did not end on its own.
-      const endedWithHost =
-        marker.run.bootId !== (await readBootId()) || (await isShuttingDown(this.#exec, async () => true));
-      await this.#finishRun(name, endedWithHost ? undefined : exitOf(unit));
+      if (marker.run.bootId !== (await readBootId())) await this.#recordEnd(name, undefined);
+      else await this.#finishRun(name, (await isShuttingDown(this.#exec, async () => true)) ? undefined : exitOf(unit));
     }
     return undefined;
   }
 
-  /**
-   * Lists all units once, and returns an `inspect` that uses the list. The list may be older than a marker, so it only
-   * confirms unchanged VMs, and never ends a run.
-   */
-  async survey(): Promise<Supervisor['inspect']> {
-    // A pattern finds only loaded units. The others have no process.
-    const listed = (await this.#properties('*', 'Id,MainPID,InvocationID')).split('\n\n').map(parseUnit);
-    const units = new Map(listed.filter(({ mainPid }) => mainPid > 0).map((unit) => [unit.id, unit]));
-    return async (name, marker) => {
-      const unit = units.get(unitOf(name));
-      const { run } = marker;
-      if (this.#starting.has(name) || (unit === undefined && run === null)) return undefined;
-      const isSameRun = unit !== undefined && run?.id === unit.invocation && run.pid === unit.mainPid;
-      if (isSameRun && (await readProcess(unit.mainPid))?.startTicks === run.startTicks)
-        return { pid: unit.mainPid, startedAtMs: run.startedAtMs };
-      return await this.inspect(name, marker);
-    };
+  /** Asks systemd only if the known process has gone, or there is a sign of another one. */
+  async look(name: string, marker: Marker): Promise<RunningProcess | undefined> {
+    const { run } = marker;
+    if (this.#starting.has(name)) return undefined;
+    if (run === null) {
+      const signs = [this.#layout.path(name, 'booted'), invocationLink(name)];
+      if (!(await Promise.all(signs.map((path) => unlessMissing(lstat(path))))).some(Boolean)) return undefined;
+    } else if (run.pid !== null && run.bootId === (await readBootId())) {
+      const found = await readProcess(run.pid);
+      if (found?.startTicks === run.startTicks) return { pid: run.pid, startedAtMs: run.startedAtMs };
+    }
+    return await this.inspect(name, marker);
+  }
+
+  pathsOf(name: string): readonly string[] {
+    return [dropInDirectory(this.#runtimeUnits, unitOf(name)), invocationLink(name)];
   }
 
   async consoleText(name: string, marker: Marker): Promise<string> {
@@ -237,7 +241,7 @@ export class SystemdSupervisor implements Supervisor {
       `_SYSTEMD_INVOCATION_ID=${invocation}`,
       `_SYSTEMD_UNIT=${unitOf(name)}`,
     ] as const satisfies [string, ...string[]];
-    return (await this.#exec(argv, { timeoutMs: CALL_TIMEOUT_MS })).stdout;
+    return (await this.#exec(argv, { timeoutMs: JOURNAL_TIMEOUT_MS })).stdout;
   }
 
   async *readConsole(name: string, options: TailOptions): AsyncGenerator<Uint8Array> {
@@ -261,7 +265,7 @@ export class SystemdSupervisor implements Supervisor {
       ...(options.follow ? ['--follow'] : []),
     ];
     void this.#exec(argv, {
-      timeoutMs: options.follow ? TAIL_TIMEOUT_MS : CALL_TIMEOUT_MS,
+      timeoutMs: options.follow ? TAIL_TIMEOUT_MS : JOURNAL_TIMEOUT_MS,
       keepBytes: 4096,
       signal,
       onOutput: (chunk, stream) => {
@@ -336,7 +340,8 @@ export class SystemdSupervisor implements Supervisor {
 
   async forget(name: string): Promise<void> {
     const hadCopies = await changeCopies(this.#runtimeUnits, unitOf(name), { hypervisor: [], virtiofsd: [] });
-    if ((await restoreUnit(this.#runtimeUnits, unitOf(name))) || hadCopies) await this.#systemctl(['daemon-reload']);
+    if ((await restoreUnit(this.#runtimeUnits, unitOf(name))) || hadCopies)
+      await this.#systemctl.shared(['daemon-reload']);
   }
 
   async showCopies(name: string, { hypervisor, virtiofsd }: ShownCopies): Promise<boolean> {
@@ -349,7 +354,7 @@ export class SystemdSupervisor implements Supervisor {
     const isChanged = await changeCopies(this.#runtimeUnits, unitOf(name), lines);
     // An earlier n3xd may have ended between the write and the reload.
     if (!isChanged && !hasCopies) return false;
-    const { code, stderr, spawnError } = await this.#systemctl(['daemon-reload']);
+    const { code, stderr, spawnError } = await this.#systemctl.shared(['daemon-reload']);
     // Without the reload, the guest would get this host's own files. A stop does not depend on it.
     if (code !== 0 && hasCopies) throw new Error(`systemctl daemon-reload: ${spawnError ?? stderr.trim()}`);
     return isChanged;
@@ -382,9 +387,9 @@ export class SystemdSupervisor implements Supervisor {
       const notifies = notified === true && (await this.#runnerNotifies(name));
       const environment = this.#options.environment?.();
       const start = { gate, command, runner, shutdown, stopSeconds, notifies, environment };
-      const isChanged = await changeUnit(this.#runtimeUnits, unitOf(name), start);
-      if (!isChanged && !(checksLoaded && (await this.#needsReload(name)))) return undefined;
-      const { code, stderr, spawnError } = await this.#systemctl(['daemon-reload']);
+      const { isChanged, stamps } = await changeUnit(this.#runtimeUnits, unitOf(name), start);
+      if ((!isChanged && !checksLoaded) || (await this.#hasRead(stamps))) return undefined;
+      const { code, stderr, spawnError } = await this.#systemctl.shared(['daemon-reload']);
       if (code === 0) return undefined;
       // Otherwise the next check would assume that systemd has loaded the file.
       await restoreUnit(this.#runtimeUnits, unitOf(name));
@@ -394,8 +399,10 @@ export class SystemdSupervisor implements Supervisor {
     }
   }
 
-  async #needsReload(name: string): Promise<boolean> {
-    return /^NeedDaemonReload=yes$/m.test(await this.#properties(name, 'NeedDaemonReload'));
+  /** Whether systemd has the drop-ins in force. It needs no reload for a unit that it had not loaded before. */
+  async #hasRead(stamps: ReadonlyMap<string, string>): Promise<boolean> {
+    const { stdout } = await this.#systemctl.shared(['show', '--property=Id,Environment'], ...stamps.keys());
+    return stamps.values().every((stamp) => stdout.includes(stamp));
   }
 
   /** Whether the started runner, or the one about to start, reports the guest's condition to systemd. */
@@ -502,30 +509,30 @@ export class SystemdSupervisor implements Supervisor {
   async #finishRun(name: string, exit: Exit | undefined): Promise<void> {
     await setWanted(this.#runtimeUnits, unitOf(name), false);
     // These units clean up after themselves, with scripts in `booted`. They stay active when the VM ends on its own.
-    await this.#systemctl(['stop', ...HELPERS.map((helper) => `${helper}@${name}.service`)]);
+    await this.#systemctl.run(['stop', ...HELPERS.map((helper) => `${helper}@${name}.service`)]);
     // The last one removes `booted` itself, and fails if that no longer exists.
-    await this.#systemctl(['stop', `microvm-set-booted@${name}.service`]);
+    await this.#systemctl.run(['stop', `microvm-set-booted@${name}.service`]);
+    await this.#systemctl.run(['reset-failed', `microvm-set-booted@${name}.service`]);
+    await this.#recordEnd(name, exit);
+  }
+
+  async #recordEnd(name: string, exit: Exit | undefined): Promise<void> {
     await this.#layout.removeLink(name, 'booted');
-    await this.#systemctl(['reset-failed', `microvm-set-booted@${name}.service`]);
     const claim = await this.#layout.claim(name);
     if (claim.kind === 'managed' && claim.marker.run !== null)
       await recordRunEnd(this.#options, name, claim.marker.run, exit);
   }
 
   async #unitState(name: string): Promise<UnitState> {
-    return parseUnit(await this.#properties(name));
-  }
-
-  async #properties(name: string, properties = UNIT_PROPERTIES): Promise<string> {
-    const result = await this.#systemctl(['show', `--property=${properties}`, unitOf(name)]);
+    const result = await this.#systemctl.shared(['show', `--property=${UNIT_PROPERTIES}`], unitOf(name));
     if (result.code !== 0)
       throw new Error(`systemctl show ${unitOf(name)}: ${result.spawnError ?? result.stderr.trim()}`);
-    return result.stdout;
+    return parseUnit(result.stdout);
   }
+}
 
-  #systemctl(args: readonly string[]): Promise<RunResult> {
-    return this.#exec(['systemctl', ...args], { timeoutMs: CALL_TIMEOUT_MS });
-  }
+function invocationLink(name: string): string {
+  return join(RUNNING_UNITS, `invocation:${unitOf(name)}`);
 }
 
 export function unitOf(name: string): string {

@@ -5,6 +5,7 @@
  * forwards it, and lets the guest shut down when systemd stops the unit, as at a reboot of the host.
  */
 
+import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { mkdir, rm, rmdir, writeFile } from '../../../base/disk.ts';
@@ -36,7 +37,7 @@ function commandLine(argv: readonly string[]): string {
   return argv.map(quote).join(' ');
 }
 
-function dropInDirectory(units: string, unit: string): string {
+export function dropInDirectory(units: string, unit: string): string {
   return join(units, `${unit}.d`);
 }
 
@@ -93,10 +94,23 @@ function setBootedUnitOf(unit: string): string {
   return unit.replace('microvm@', 'microvm-set-booted@');
 }
 
-/** Writes the drop-ins if needed. Returns whether systemd must reload its units. Rejects with the system's error. */
-export async function changeUnit(units: string, unit: string, start: UnitStart): Promise<boolean> {
-  const isChanged = await writeDropIn(units, unit, dropInText(start));
-  return (await writeDropIn(units, setBootedUnitOf(unit), setBootedText(start))) || isChanged;
+/** The drop-ins of a VM, as they are on disk. */
+export interface ChangedUnit {
+  readonly isChanged: boolean;
+  /** For each unit, the variable that systemd shows in its `Environment` once it has read this very drop-in. */
+  readonly stamps: ReadonlyMap<string, string>;
+}
+
+/** Writes the drop-ins if needed. Rejects with the system's error. */
+export async function changeUnit(units: string, unit: string, start: UnitStart): Promise<ChangedUnit> {
+  const stamps = new Map<string, string>();
+  const write = (one: string, text: string): Promise<boolean> => {
+    const stamp = `N3X_DROP_IN=${hash('sha256', text).slice(0, 16)}`;
+    stamps.set(one, stamp);
+    return writeDropIn(units, one, `${text}Environment=${stamp}\n`);
+  };
+  const isChanged = await write(unit, dropInText(start));
+  return { isChanged: (await write(setBootedUnitOf(unit), setBootedText(start))) || isChanged, stamps };
 }
 
 /** Writes or removes the drop-ins with the lines of `unit-copies.ts`. Returns whether one has changed. */

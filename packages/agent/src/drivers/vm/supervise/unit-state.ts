@@ -4,7 +4,6 @@ import type { Exit } from './run-end.ts';
 
 /** Properties from `systemctl show`. */
 export interface UnitState {
-  readonly id: string;
   readonly type: string;
   /** Its `ActiveState`, such as `active`, `inactive` or `failed`. */
   readonly active: string;
@@ -38,7 +37,6 @@ function splitOnce(line: string): [string, string] {
 export function parseUnit(text: string): UnitState {
   const values = new Map(text.split('\n').map((line) => splitOnce(line)));
   return {
-    id: values.get('Id') ?? '',
     type: values.get('Type') ?? '',
     active: values.get('ActiveState') ?? 'inactive',
     exitCode: Number(values.get('ExecMainCode') ?? '0'),

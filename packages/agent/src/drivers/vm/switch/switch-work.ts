@@ -44,7 +44,7 @@ export interface SwitchContext {
   /** The guest's TCP ports that its VM forwards. */
   forwards(guest: GuestProcess): Promise<readonly number[]>;
   /** Asks for a new poll of the host. */
-  onChange(): void;
+  onChange(name: string): void;
 }
 
 /** The progress of an unfinished switch. It is held in memory only, not in the switch's record. */

@@ -181,11 +181,11 @@ export class Switches {
         await this.#recordQueue.run(guest.name, async () => {
           if (!abort.signal.aborted) await this.#write(tracked, { ...open.record, ...change });
         });
-        onChange();
+        onChange(guest.name);
       },
       show: (progress) => {
         tracked.progress = progress;
-        onChange();
+        onChange(guest.name);
       },
     };
     tracked.work = import('./switch-work.ts')

@@ -1,0 +1,109 @@
+/**
+ * Decides which VMs of a host need a look. The kernel says when a VM's process ends or its files change, and each look
+ * says when the next one is due without that.
+ */
+import { KernelEvents } from '../../base/kernel-events.ts';
+import { DEEP_REST_MS, type Look, Sleepers } from '../../base/sleepers.ts';
+import type { Layout } from '../microvm/layout.ts';
+
+/** Time in ms between two looks at a VM in which something happens. */
+export const AWAKE_MS = 3_000;
+/** Time in ms between two looks at what gives no sign. With the look itself, that stays within a minute. */
+export const DOZE_MS = 45_000;
+
+export interface VmWatchOptions<Found> {
+  readonly layout: Layout;
+  readonly pathsOf: (name: string) => readonly string[];
+  readonly look: (name: string) => Promise<Look<Found>>;
+  /** The directory in which the fencing watchdog notes a freeze, and what to call when that has changed. */
+  readonly freezeNotes: () => string;
+  readonly onFreezeNote: () => void;
+  /** Asks for a pass. */
+  readonly onDue: () => void;
+}
+
+/** What concerns all VMs: the list of their directories, the host's units, and the notes of freezes. */
+const HOST_PARTS = ['names', 'units', 'freezes'];
+
+export class VmWatch<Found> {
+  readonly #options: VmWatchOptions<Found>;
+  readonly #files = new KernelEvents();
+  /** Apart from the files, so that a hanging disk hides no crash. */
+  readonly #processes = new KernelEvents();
+  readonly #host: Sleepers<undefined>;
+  readonly #vms: Sleepers<Found>;
+  readonly #ends = new Map<string, { readonly pid: number; readonly cancel: () => void }>();
+  #names: readonly string[] = [];
+  #units: string | undefined;
+
+  constructor(options: VmWatchOptions<Found>) {
+    const { layout, pathsOf, look, freezeNotes, onDue } = options;
+    const shared = { events: this.#files, onDue, awakeMs: AWAKE_MS };
+    this.#options = options;
+    this.#vms = new Sleepers({ ...shared, pathsOf, look });
+    this.#host = new Sleepers({
+      ...shared,
+      pathsOf: (part) => [part === 'names' ? layout.stateDir : part === 'units' ? layout.systemUnits : freezeNotes()],
+      look: (part) => this.#lookAtHost(part).then(() => ({ found: undefined, restMs: DEEP_REST_MS })),
+    });
+  }
+
+  /** Time in ms until the next pass has work. */
+  get nextMs(): number {
+    return Math.min(this.#host.nextMs, this.#vms.nextMs);
+  }
+
+  /** Whether the last pass has found a directory of this name. */
+  has(name: string): boolean {
+    return this.#vms.has(name);
+  }
+
+  /** The next pass looks at this VM, or without a name at everything. */
+  wake(name?: string): void {
+    if (name === undefined) this.#host.wake();
+    else if (!this.#vms.has(name)) this.#host.wake('names');
+    this.#vms.wake(name);
+  }
+
+  /** Looks at the VMs that need it, and returns what is known of all. */
+  async pass(): Promise<Found[]> {
+    await this.#host.pass(HOST_PARTS);
+    return await this.#vms.pass(this.#names);
+  }
+
+  /** Sets the processes, by VM, whose end wakes it. */
+  watchEnds(pids: ReadonlyMap<string, number>): void {
+    for (const [name, { pid, cancel }] of this.#ends) {
+      if (pids.get(name) === pid) continue;
+      cancel();
+      this.#ends.delete(name);
+    }
+    for (const [name, pid] of pids) {
+      const onEnded = (): void => {
+        this.wake(name);
+        this.#options.onDue();
+      };
+      this.#ends.getOrInsertComputed(name, () => ({ pid, cancel: this.#processes.ended(pid, onEnded) }));
+    }
+  }
+
+  close(): void {
+    this.watchEnds(new Map());
+    this.#host.clear();
+    this.#vms.clear();
+    this.#files.close();
+    this.#processes.close();
+  }
+
+  async #lookAtHost(part: string): Promise<void> {
+    const { layout, onFreezeNote } = this.#options;
+    if (part === 'names') this.#names = await layout.names();
+    else if (part === 'freezes') onFreezeNote();
+    else {
+      // A switch of the host may begin or cease to declare any VM.
+      const units = await layout.unitsVersion();
+      if (units !== this.#units) this.#vms.wake();
+      this.#units = units;
+    }
+  }
+}
