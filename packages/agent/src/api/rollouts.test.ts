@@ -167,6 +167,6 @@ t.test('wrong requests change nothing', async (t) => {
     });
   }
   t.match(await call(socket, 'GET', '/v1/rollouts/spring'), {
-    json: { error: { message: /`n3xctl rollout list` lists them$/ } },
+    json: { error: { message: /`n3xctl rollout list` shows those that do$/ } },
   });
 });

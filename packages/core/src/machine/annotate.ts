@@ -49,7 +49,7 @@ export function applyAnnotate(tx: Transaction, command: ClusterCommand<'annotate
   const { kind, name, set, ifModifiedIndex } = command;
   const what = kind === 'vm' ? 'VM' : kind;
   const object = findObject(tx, kind, name);
-  if (object === undefined) return notFound(what, name, `\`n3xctl ${kind} list\` shows those that do`);
+  if (object === undefined) return notFound(kind, name);
   const conflict = staleRequestRefusal(what, object, ifModifiedIndex);
   if (conflict !== undefined) return conflict;
   const annotations = merged(object.annotations ?? {}, set);

@@ -1,6 +1,7 @@
 /** The outcome of applying one command, and functions that build it. */
 import { ERROR_CODES, type ErrorBody, type ErrorCode } from '../base/errors.ts';
 import type { SubjectKind } from '../model/object-kinds.ts';
+import { unknownText } from './unknown-text.ts';
 
 /** The outcome of applying one command. */
 export type Verdict =
@@ -38,11 +39,13 @@ export function staleRequestRefusal(
   );
 }
 
-/** The named object does not exist. */
-export function notFound(
-  kind: 'VM' | 'set' | Exclude<SubjectKind, 'vm' | 'vmset'>,
-  name: string,
-  hint: string,
-): Verdict {
-  return no(ERROR_CODES.notFound, `${kind} ${name} does not exist: ${hint}`, { kind: kind.toLowerCase(), name });
+/** The named object does not exist. `hint` replaces the usual way out for its kind. */
+export function notFound(kind: SubjectKind, name: string, hint?: string): Verdict {
+  const { message, details } = unknownText(kind, name, hint);
+  return no(ERROR_CODES.notFound, message, details);
+}
+
+/** A command names a host by an id that no member has. */
+export function notMember(hostId: number | undefined): Verdict {
+  return notFound('host', String(hostId), 'it is no member');
 }

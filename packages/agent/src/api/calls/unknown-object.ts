@@ -4,6 +4,7 @@ import { nearest } from '@n3x/core/base/near-miss';
 import { findProject } from '@n3x/core/machine/project/find';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { NamedKind } from '@n3x/core/machine/state/tables';
+import { nounOf, unknownText } from '@n3x/core/machine/unknown-text';
 import type { Host } from '@n3x/core/model/host/host';
 import { nameOf } from '@n3x/core/model/object';
 import { SUBJECT_KINDS, type SubjectKind, type Subjects } from '@n3x/core/model/object-kinds';
@@ -17,32 +18,6 @@ import type { Caller } from '../../access/caller.ts';
  * Maximum number of names to compare. Comparing all names of a large cluster would cost more than the hint is worth.
  */
 const NAMES_MAX = 1000;
-
-const DISCOVERED_HINT = '`n3xctl host list --discovered` shows those that do';
-
-/** Kinds whose messages need a different noun, or a hint other than `n3xctl KIND list`. */
-const WORDS: { readonly [K in SubjectKind]?: { readonly word?: string; readonly hint?: (name: string) => string } } = {
-  vm: { word: 'VM' },
-  vmset: { word: 'set', hint: () => '`n3xctl vm sets list` shows those that do' },
-  secret: { hint: (name) => `create it with \`n3xctl secret set ${name}\`` },
-  image: { hint: (name) => `add it with \`n3xctl image create ${name} SOURCE\`, or see \`n3xctl image list\`` },
-  backup: { word: 'backup job', hint: () => '`n3xctl backup job list` shows those that do' },
-  backupschedule: { word: 'backup schedule', hint: () => '`n3xctl backup schedule list` shows those that do' },
-  backuptarget: { word: 'backup target', hint: () => '`n3xctl backup target list` shows those that do' },
-  snapshot: { hint: () => '`n3xctl snapshot list` lists them' },
-  channel: { hint: () => '`n3xctl notify list` shows those that do' },
-  install: { hint: () => DISCOVERED_HINT },
-  bootimage: { hint: () => DISCOVERED_HINT },
-  rollout: { hint: () => '`n3xctl rollout list` lists them' },
-  lock: { hint: () => 'nobody holds it; `n3xctl lock list` shows those in use' },
-  project: {
-    hint: (name) => `\`n3xctl project create ${name}\` makes it, \`n3xctl project list\` shows those that do`,
-  },
-};
-
-function wordFor(kind: SubjectKind): string {
-  return WORDS[kind]?.word ?? kind;
-}
 
 function* namesOf(state: ClusterState, kind: SubjectKind): Generator<string> {
   if (kind === 'cluster') return;
@@ -63,19 +38,15 @@ export function unknownObject(state: ClusterState, kind: SubjectKind, name: stri
   const seen = [...namesOf(state, kind)].filter((one) => caller?.sees(kind, one) !== false);
   // All names in a project share its prefix, so the prefix does not count towards the allowed number of typos.
   const suggestion = nearest(name, seen, name.length - name.indexOf('.') - 1);
-  const word = wordFor(kind);
-  const defaultHint = WORDS[kind]?.hint?.(name) ?? `\`n3xctl ${kind} list\` shows those that do`;
-  const hint = suggestion === undefined ? defaultHint : `did you mean ${suggestion}?`;
-  return new N3xError('N3X_NOT_FOUND', `${word} ${name} does not exist: ${hint}`, {
-    details: { kind: word.toLowerCase(), name, ...(suggestion === undefined ? {} : { suggestion }) },
-  });
+  const { message, details } = unknownText(kind, name, suggestion && `did you mean ${suggestion}?`);
+  return new N3xError('N3X_NOT_FOUND', message, { details: { ...details, ...(suggestion && { suggestion }) } });
 }
 
 /** Returns `error`. If it says that an object does not exist, adds the nearest existing name. */
 export function withSuggestion(state: ClusterState | null, error: unknown): unknown {
   if (!(error instanceof N3xError) || error.code !== 'N3X_NOT_FOUND' || state === null) return error;
   const { kind: kindWord, name, suggestion: known } = error.details ?? {};
-  const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === kindWord);
+  const kind = SUBJECT_KINDS.find((one) => nounOf(one).toLowerCase() === kindWord);
   if (typeof name !== 'string' || known !== undefined || kind === undefined) return error;
   // For hosts and networks, the error already says what they were needed for, so it is kept and only extended.
   if (kind !== 'host' && kind !== 'network') return unknownObject(state, kind, name);
@@ -91,7 +62,7 @@ export function errorFor(caller: Caller | undefined, host: Pick<AccessHost, 'sta
   const state = host.state();
   if (state === null || error.code === 'N3X_INTERNAL') return error;
   const { kind: kindWord, name, suggestion } = error.details ?? {};
-  const kind = SUBJECT_KINDS.find((one) => wordFor(one).toLowerCase() === kindWord);
+  const kind = SUBJECT_KINDS.find((one) => nounOf(one).toLowerCase() === kindWord);
   // The suggested name may be one that the caller does not see, so look for a suggestion again.
   if (suggestion !== undefined && kind !== undefined) return unknownObject(state, kind, String(name), caller);
   const details = error.details === undefined ? {} : { details: Object(caller.shown(error.details)) };

@@ -7,6 +7,7 @@ import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { chooseReplicaHosts } from '@n3x/core/control/replica-hosts';
 import { dataHostId, replicaPlan } from '@n3x/core/machine/snapshot/replicas';
 import type { ClusterState } from '@n3x/core/machine/state/state';
+import { unknownText } from '@n3x/core/machine/unknown-text';
 import { volumeOf } from '@n3x/core/machine/volume/volume-of';
 import { volumeSpecs } from '@n3x/core/machine/volume/volumes';
 import { type Note, noteFields } from '@n3x/core/model/note';
@@ -44,12 +45,9 @@ export function findVolume(state: ClusterState, ref: string, caller: Caller): Vo
     // For the hint, guess which VM was meant: `ref` may be a VM's name, or a VM's name followed by a mistyped volume.
     const owner = visible.some(({ vm }) => vm === ref) ? ref : ref.replace(/\.[^.]*$/, '');
     const ownerVolumes = visible.filter(({ vm }) => vm === owner).map(({ name }) => `${owner}/${name}`);
-    const hint =
-      ownerVolumes.length === 0
-        ? '`n3xctl volume list` shows those that do'
-        : `the VM ${owner} has ${ownerVolumes.join(', ')}`;
-    const message = `volume ${ref} does not exist: ${hint}`;
-    throw new N3xError('N3X_NOT_FOUND', message, { details: { kind: 'volume', name: ref } });
+    const hint = ownerVolumes.length === 0 ? undefined : `the VM ${owner} has ${ownerVolumes.join(', ')}`;
+    const { message, details } = unknownText('volume', ref, hint);
+    throw new N3xError('N3X_NOT_FOUND', message, { details });
   }
   if (found.length === 1) return only.owned;
   throw new N3xError('N3X_CONFLICT', ambiguousText(ref, found), { details: { kind: 'volume', name: ref } });

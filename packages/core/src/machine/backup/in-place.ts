@@ -31,16 +31,15 @@ import { newestReplica } from '../snapshot/replicas.ts';
 import { oldLineAt, type Replacement, restoreSpaceProblem, storeReplaced, withRestored } from '../snapshot/restore.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { warnNotStopped } from '../vm/ignored-stop.ts';
-import { setPower, unknownVm } from '../vm/vm.ts';
+import { setPower } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import type { RestoredVolume } from '../volume/thin.ts';
 import { applyVolumeDelete } from '../volume/volume.ts';
 import { detachOrDelete, toVmVolume } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { addJob, queueRefusal } from './queue.ts';
-import { unknownTarget } from './unknown.ts';
 
 /** A volume of a backup. */
 type SavedVolume = BackupCommand<'backupRestoreInPlace'>['volumes'][number];
@@ -177,8 +176,8 @@ export function applyRestoreInPlace(tx: Transaction, command: BackupCommand<'bac
   const { name, of, atMs, start } = command;
   const { state, index } = tx;
   const vm = state.vm(name);
-  if (vm === undefined) return unknownVm(name);
-  if (state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
+  if (vm === undefined) return notFound('vm', name);
+  if (state.table('backuptarget').get(of.target) === undefined) return notFound('backuptarget', of.target);
   const host = state.host(command.on);
   const failed = `VM ${name} cannot be restored in place`;
   const problem = host && inPlaceProblem(state, vm, command.volumes, host);

@@ -13,9 +13,8 @@ import { isLocked, missingReaders, rewrapped } from '../secret/readers.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { BackupCommand } from './commands.ts';
-import { unknownTarget } from './unknown.ts';
 
 /** Maximum number of secrets that were stored for a target that was then never added. They open no backup. */
 const UNCLAIMED_MAX = 16;
@@ -133,7 +132,7 @@ export function applyTargetKeys(
 ): Verdict {
   const { state } = tx;
   const before = state.table('backuptarget').get(name);
-  if (before === undefined) return unknownTarget(name);
+  if (before === undefined) return notFound('backuptarget', name);
   const { recipient, keyFailure: _, ...target } = before;
   const { base, settings, keys, values } = draft;
   const secrets = values.map((value) => newSecret(tx, value));

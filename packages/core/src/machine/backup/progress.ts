@@ -14,7 +14,7 @@ import { hasViewed } from '../../model/snapshot/snapshot.ts';
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
-import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { applyVmDelete, setPower, withKeptReservation } from '../vm/vm.ts';
 import { withVolumes } from '../volume/volumes.ts';
 import { idleBases, needlessSnapshots } from './bases.ts';
@@ -33,7 +33,6 @@ import { noteTargetProblems } from './target-problems.ts';
 import { noteTemplates } from './templates.ts';
 import { isReader, jobInTheWay, removesData } from './turns.ts';
 import { dropUnfinished, keepUnfinished, staleUnfinished } from './unfinished.ts';
-import { unknown } from './unknown.ts';
 
 type Outcome = Pick<BackupCommand<'backupEnd'>, 'ok' | 'message' | 'made' | 'isPoolFull' | 'tookMs' | 'state'>;
 
@@ -352,7 +351,7 @@ export function applyBackupEnd(tx: Transaction, command: BackupCommand<'backupEn
  */
 export function applyBackupCancel(tx: Transaction, { job: name }: BackupCommand<'backupCancel'>): Verdict {
   const job = tx.state.table('backup').get(name);
-  if (job === undefined) return unknown('job', name);
+  if (job === undefined) return notFound('backup', name);
   if (!isActive(job)) return unchanged();
   const message = 'a user has cancelled it';
   if (job.type === 'prune') endJob(tx, takeUntidyFlag(tx, job), { ok: false, message });

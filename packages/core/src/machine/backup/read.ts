@@ -9,13 +9,12 @@ import { applyAnnotate } from '../annotate.ts';
 import type { Entry } from '../kind.ts';
 import { assign } from '../placement/assign.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, unchanged, type Verdict } from '../verdict.ts';
-import { applyVmCreate, unknownVm, withKeptReservation } from '../vm/vm.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { applyVmCreate, withKeptReservation } from '../vm/vm.ts';
 import { volumeSpecs, withVolumes } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { addJob, queueRefusal } from './queue.ts';
 import { placeVolumes, putRestored } from './restored-vm.ts';
-import { unknownTarget } from './unknown.ts';
 
 /**
  * Returns the error message for a restore whose VM name is taken. `isBackup` says that the data is a backup of that
@@ -61,7 +60,8 @@ export function applyBackupRestore(
   const { name, uid, spec, of, after, leftOut, schedule, declared, annotations, protect } = command;
   const { state } = tx;
   if (state.vm(name) !== undefined) return no(ERROR_CODES.conflict, takenText(name, of?.vm === name), { name });
-  if (of !== undefined && state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
+  if (of !== undefined && state.table('backuptarget').get(of.target) === undefined)
+    return notFound('backuptarget', of.target);
   if (volumeSpecs(spec).some(({ from }) => from !== undefined)) {
     return no(ERROR_CODES.invalid, 'a restored VM gets new volumes, so its spec must not name existing ones');
   }
@@ -83,7 +83,7 @@ export function applyBackupRestore(
         ? volumesPlaced
         : assign(tx, state.cluster ?? entry.cluster, state.vm(name) ?? vm, host, ' for its restore', { maker: 'user' });
     const placed = state.vm(name);
-    if (!assigned.ok || placed === undefined) return assigned.ok ? unknownVm(name) : assigned;
+    if (!assigned.ok || placed === undefined) return assigned.ok ? notFound('vm', name) : assigned;
     const restored = withPendingVolumes(after === 'stay' ? placed : withKeptReservation(state, placed), command);
     putRestored(tx, restored, command);
     const annotated = annotations && applyAnnotate(tx, { type: 'annotate', kind: 'vm', name, set: annotations });
@@ -115,7 +115,7 @@ export function applyRepositoryJob(
   command: BackupCommand<'backupVerify' | 'backupTargetVerify' | 'backupTargetPrune' | 'backupDelete'>,
 ): Verdict {
   const of = 'of' in command ? command.of : { target: command.name };
-  if (tx.state.table('backuptarget').get(of.target) === undefined) return unknownTarget(of.target);
+  if (tx.state.table('backuptarget').get(of.target) === undefined) return notFound('backuptarget', of.target);
   const host = tx.state.host(command.on);
   const refusal = queueRefusal(tx.state, 'vm' in of ? of.vm : of.target, host);
   if (refusal !== undefined || host === undefined) return refusal ?? unchanged();

@@ -14,15 +14,13 @@ import { busyProblem } from '../activity/busy.ts';
 import { inForce } from '../in-force.ts';
 import { requestSnapshot } from '../snapshot/request.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, unchanged, type Verdict } from '../verdict.ts';
-import { unknownVm } from '../vm/vm.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { adoptOwnPlaces } from '../volume/transfer.ts';
 import { withPresentPools } from '../volume/volumes.ts';
 import type { BackupCommand } from './commands.ts';
 import { dataHostId, hasOnlyUnsavedData, isDue, isNewlyOverdue, OVERDUE_HOURS } from './due.ts';
 import { activeJobs, addJob, queueRefusal } from './queue.ts';
 import { noteFailure, putScheduled, scheduleProgressOf } from './record.ts';
-import { unknownTarget } from './unknown.ts';
 
 /** Why a VM has nothing that a backup could save, or undefined if it has. */
 function noDataProblem(vm: Vm): string | undefined {
@@ -118,15 +116,15 @@ function save(
 /** Applies `backupNow`: starts a backup that a user has asked for. */
 export function applyBackupNow(tx: Transaction, { name, target, quiesce, full }: BackupCommand<'backupNow'>): Verdict {
   const vm = tx.state.vm(name);
-  if (vm === undefined) return unknownVm(name);
-  if (tx.state.table('backuptarget').get(target) === undefined) return unknownTarget(target);
+  if (vm === undefined) return notFound('vm', name);
+  if (tx.state.table('backuptarget').get(target) === undefined) return notFound('backuptarget', target);
   return save(tx, vm, { type: 'backup', target, ...(full ? { full } : {}) }, quiesce);
 }
 
 /** Applies `backupExport`: starts an export of a VM. */
 export function applyBackupExport(tx: Transaction, { name, quiesce }: BackupCommand<'backupExport'>): Verdict {
   const vm = tx.state.vm(name);
-  return vm === undefined ? unknownVm(name) : save(tx, vm, { type: 'export' }, quiesce);
+  return vm === undefined ? notFound('vm', name) : save(tx, vm, { type: 'export' }, quiesce);
 }
 
 /**

@@ -9,12 +9,11 @@ import { projectOf } from '../../model/vm/vm-name.ts';
 import { commandsText } from '../../model/vm/ways-around.ts';
 import { inForce } from '../in-force.ts';
 import { findProject } from '../project/find.ts';
-import { unknownProject } from '../project/project.ts';
 import { differences, same } from '../state/difference.ts';
 import { changesText, settingNames } from '../state/setting-words.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
 import { recordFound } from './found.ts';
@@ -33,7 +32,6 @@ import {
   withFailure,
 } from './record.ts';
 import { forgetTemplates } from './templates.ts';
-import { unknown, unknownTarget } from './unknown.ts';
 
 /**
  * Answers a request to add a target or schedule that already exists: no change if the settings are equal, and otherwise
@@ -90,7 +88,7 @@ export function applyTargetAdd(tx: Transaction, { name, settings, draft }: Backu
  */
 export function applyTargetSet(tx: Transaction, command: BackupCommand<'backupTargetSet'>): Verdict {
   const before = tx.state.table('backuptarget').get(command.name);
-  if (before === undefined) return unknownTarget(command.name);
+  if (before === undefined) return notFound('backuptarget', command.name);
   // The host has not seen that the target now has keys, on which its recipient depends.
   if (before.keys !== undefined && command.recipient !== null) return keysChangedMeanwhile(command.name);
   const { recipient: known, ...target } = before;
@@ -107,7 +105,7 @@ export function applyTargetSet(tx: Transaction, command: BackupCommand<'backupTa
  */
 export function applyTargetRemove(tx: Transaction, { name }: BackupCommand<'backupTargetRemove'>): Verdict {
   const target = tx.state.table('backuptarget').get(name);
-  if (target === undefined) return unknownTarget(name);
+  if (target === undefined) return notFound('backuptarget', name);
   const schedule = [...tx.state.table('backupschedule').all()].find(({ settings }) =>
     targetsOf(settings).includes(name),
   );
@@ -146,7 +144,7 @@ function copyRefusal({ state }: Transaction, { target, copyTo }: ScheduleSetting
     return no(ERROR_CODES.invalid, `the schedule backs up to ${target}: name another target for its copies`);
   const from = state.table('backuptarget').get(target)?.settings;
   const to = state.table('backuptarget').get(copyTo)?.settings;
-  if (to === undefined) return unknownTarget(copyTo);
+  if (to === undefined) return notFound('backuptarget', copyTo);
   if (!from?.repository.startsWith('s3:') || !to.repository.startsWith('s3:')) return undefined;
   if (from.credentialsFile === to.credentialsFile) return undefined;
   const message = `restic cannot copy between two logins for S3: give ${target} and ${copyTo} the same credentials file, or create a second schedule with --target ${copyTo}`;
@@ -174,8 +172,9 @@ function forgetTests(tx: Transaction, schedule: string): void {
 
 export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupCommand<'backupScheduleAdd'>): Verdict {
   const project = projectOf(name);
-  if (findProject(tx.state, project) === undefined) return unknownProject(project);
-  if (tx.state.table('backuptarget').get(settings.target) === undefined) return unknownTarget(settings.target);
+  if (findProject(tx.state, project) === undefined) return notFound('project', project);
+  if (tx.state.table('backuptarget').get(settings.target) === undefined)
+    return notFound('backuptarget', settings.target);
   const schedules = tx.state.table('backupschedule');
   const known = schedules.get(name);
   if (known !== undefined) return alreadyExists(tx.state, 'schedule', name, known.settings, settings);
@@ -203,13 +202,14 @@ export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupComm
  */
 export function applyScheduleSet(tx: Transaction, { name, changes }: BackupCommand<'backupScheduleSet'>): Verdict {
   const schedule = tx.state.table('backupschedule').get(name);
-  if (schedule === undefined) return unknown('schedule', name);
+  if (schedule === undefined) return notFound('backupschedule', name);
   const old = schedule.settings;
   // Before format 9, a schedule without `quiesce` froze no guest, and `false` was not stored.
   const removesQuiesce = changes.quiesce === false && !inForce(tx.state, 9);
   const settings = changedSettings(old, removesQuiesce ? { ...changes, quiesce: null } : changes);
   if (same(old, settings)) return unchanged();
-  if (tx.state.table('backuptarget').get(settings.target) === undefined) return unknownTarget(settings.target);
+  if (tx.state.table('backuptarget').get(settings.target) === undefined)
+    return notFound('backuptarget', settings.target);
   const refusal = copyRefusal(tx, settings);
   if (refusal !== undefined) return refusal;
   // A new target ends all copies and checks. Otherwise only those end that the new settings no longer ask for.
@@ -224,7 +224,7 @@ export function applyScheduleSet(tx: Transaction, { name, changes }: BackupComma
 /** Applies `backupScheduleRemove`. The schedule's backups stay. */
 export function applyScheduleRemove(tx: Transaction, { name }: BackupCommand<'backupScheduleRemove'>): Verdict {
   const schedule = tx.state.table('backupschedule').get(name);
-  if (schedule === undefined) return unknown('schedule', name);
+  if (schedule === undefined) return notFound('backupschedule', name);
   tx.delete(schedule);
   endMaintenance(tx, name);
   for (const vm of [...tx.state.vms()]) {

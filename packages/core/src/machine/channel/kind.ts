@@ -17,10 +17,6 @@ import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { CHANNEL_COMMANDS, type ChannelCommand } from './commands.ts';
 
-function unknownChannel(name: string): Verdict {
-  return notFound('channel', name, '`n3xctl notify list` shows those that do');
-}
-
 function applyCreate(tx: Transaction, { name, settings }: ChannelCommand<'channelCreate'>): Verdict {
   const channels = tx.state.table('channel');
   const known = channels.get(name);
@@ -41,7 +37,7 @@ function applyCreate(tx: Transaction, { name, settings }: ChannelCommand<'channe
 
 function applyDelete(tx: Transaction, { name }: ChannelCommand<'channelDelete'>): Verdict {
   const channel = tx.state.table('channel').get(name);
-  if (channel === undefined) return unknownChannel(name);
+  if (channel === undefined) return notFound('channel', name);
   tx.delete(channel);
   tx.event({ kind: 'channel', name }, 'Deleted', 'deleted');
   return done();
@@ -57,7 +53,7 @@ function enqueue(tx: Transaction, channel: Channel, news: readonly Pick<Notice, 
 
 function applyTest(tx: Transaction, { name }: ChannelCommand<'channelTest'>): Verdict {
   const channel = tx.state.table('channel').get(name);
-  return channel === undefined ? unknownChannel(name) : enqueue(tx, channel, [{ event: 'test' }]);
+  return channel === undefined ? notFound('channel', name) : enqueue(tx, channel, [{ event: 'test' }]);
 }
 
 function applyNote(tx: Transaction, command: ChannelCommand<'channelNote'>): Verdict {

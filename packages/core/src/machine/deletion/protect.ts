@@ -7,9 +7,8 @@ import { busyProblem } from '../activity/busy.ts';
 import { activeJobs } from '../backup/queue.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import type { VmCommand } from '../vm/commands.ts';
-import { unknownVm } from '../vm/vm.ts';
 import { isUnwanted } from './guard.ts';
 
 /** Why the VM cannot be protected, or undefined if it can. A deletion that is under way cannot be stopped. */
@@ -28,7 +27,7 @@ function whyUnprotectable(state: ClusterState, vm: Vm): string | undefined {
 /** Applies `vmProtect`. The generation stays the same, because no host has to act on it. */
 export function applyVmProtect(tx: Transaction, { name, isOn, ifModifiedIndex }: VmCommand<'vmProtect'>): Verdict {
   const vm = tx.state.vm(name);
-  if (vm === undefined) return unknownVm(name);
+  if (vm === undefined) return notFound('vm', name);
   const conflict = staleRequestRefusal('VM', vm, ifModifiedIndex);
   if (conflict !== undefined) return conflict;
   const { protected: isProtected = false, ...rest } = vm;

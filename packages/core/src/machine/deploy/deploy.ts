@@ -12,7 +12,7 @@ import type { Host } from '../../model/host/host.ts';
 import { findDeclarable, referenceText } from '../collection/members.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notMember, unchanged, type Verdict } from '../verdict.ts';
 import type { DeployCommand } from './commands.ts';
 import { declaringHost, owningHost } from './owners.ts';
 
@@ -54,14 +54,10 @@ function objectsAfter(state: ClusterState, host: Host, declared: readonly Deploy
   ];
 }
 
-function unknownHost(hostId: number): Verdict {
-  return notFound('host', String(hostId), 'it is no member');
-}
-
 export function applyDeployBegin(tx: Transaction, command: DeployCommand<'deployBegin'>): Verdict {
   const { activation, after, objects } = command;
   const host = tx.state.host(command.hostId);
-  if (host === undefined) return unknownHost(command.hostId);
+  if (host === undefined) return notMember(command.hostId);
   const last = host.deploy;
   if (last?.id === activation.id) return unchanged();
   if (last?.id !== after) return no(ERROR_CODES.conflict, `${host.name} has had another deploy since`);
@@ -126,7 +122,7 @@ export function applyDeployResume(tx: Transaction, { hostId, id }: DeployCommand
 
 export function applyDeployForget(tx: Transaction, { hostId }: DeployCommand<'deployForget'>): Verdict {
   const host = tx.state.host(hostId);
-  if (host === undefined) return unknownHost(hostId);
+  if (host === undefined) return notMember(hostId);
   const { deploy, ...rest } = host;
   if (deploy === undefined) return unchanged();
   tx.put(rest);

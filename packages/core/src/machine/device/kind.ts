@@ -9,7 +9,6 @@ import { DEFAULT_PROJECT, projectOf } from '../../model/vm/vm-name.ts';
 import { kind } from '../kind.ts';
 import { Owners } from '../owners.ts';
 import { findProject } from '../project/find.ts';
-import { unknownProject } from '../project/project.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -20,10 +19,6 @@ import { deviceSets, deviceUsers } from './uses.ts';
 
 /** The new settings of a device. An empty list of mappings deletes the device. */
 type Settings = Pick<Device, 'name' | 'mappings' | 'projects'>;
-
-function unknownDevice(name: string): Verdict {
-  return notFound('device', name, '`n3xctl device list` shows all devices');
-}
 
 /** Why the VMs and sets that use a device prevent these new settings, or undefined if they do not. */
 function whyInUse(state: ClusterState, before: Device, next: Settings): string | undefined {
@@ -65,7 +60,7 @@ function refusalOf(state: ClusterState, next: Settings): Verdict | undefined {
   const before = state.table('device').get(name);
   const refuse = (message?: string) => (message === undefined ? undefined : no(ERROR_CODES.refused, message, { name }));
   const unknown = projects.find((one) => findProject(state, one) === undefined);
-  if (unknown !== undefined) return unknownProject(unknown);
+  if (unknown !== undefined) return notFound('project', unknown);
   if (before === undefined && state.table('device').size >= DEVICES_MAX)
     return refuse(`a cluster has at most ${DEVICES_MAX} devices: delete one first`);
   if (Math.max(mappings.length, projects.length) > DEVICE_HOSTS_MAX)
@@ -143,15 +138,15 @@ function applyMap(tx: Transaction, command: DeviceCommand<'deviceMap'>): Verdict
 
 function applyGrant(tx: Transaction, { name, add, remove }: DeviceCommand<'deviceGrant'>): Verdict {
   const device = tx.state.table('device').get(name);
-  if (device === undefined) return unknownDevice(name);
+  if (device === undefined) return notFound('device', name);
   const unknown = remove.find((one) => findProject(tx.state, one) === undefined);
-  if (unknown !== undefined) return unknownProject(unknown);
+  if (unknown !== undefined) return notFound('project', unknown);
   return store(tx, { ...device, projects: [...device.projects, ...add].filter((one) => !remove.includes(one)) });
 }
 
 function applyDelete(tx: Transaction, { name, host }: DeviceCommand<'deviceDelete'>): Verdict {
   const device = tx.state.table('device').get(name);
-  if (device === undefined) return unknownDevice(name);
+  if (device === undefined) return notFound('device', name);
   if (host !== undefined && mappingOn(device, host) === undefined) {
     return no(
       ERROR_CODES.notFound,

@@ -38,9 +38,7 @@ export function onFollow<Command extends { readonly name: string }>(
 ): (tx: Transaction, command: Command) => Verdict {
   return (tx, command) => {
     const follow = tx.state.table('follow').get(command.name);
-    return follow
-      ? rule(tx, follow, command)
-      : notFound('follow', command.name, '`n3xctl follow list` shows those that do');
+    return follow ? rule(tx, follow, command) : notFound('follow', command.name);
   };
 }
 

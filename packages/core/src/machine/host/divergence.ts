@@ -116,11 +116,10 @@ function orderProblem(state: ClusterState, host: Host): string | undefined {
  * The result's `differs` is 1 if the host has diverged, and otherwise 0.
  */
 export function applyHostResync(tx: Transaction, { name, from }: HostCommand<'hostResync'>): Verdict {
-  const unknown = (missing: string): Verdict => notFound('host', missing, '`n3xctl host list` shows all hosts');
   const host = tx.state.hostByName(name);
-  if (host === undefined) return unknown(name);
+  if (host === undefined) return notFound('host', name);
   const source = from === undefined ? undefined : tx.state.hostByName(from);
-  if (from !== undefined && source === undefined) return unknown(from);
+  if (from !== undefined && source === undefined) return notFound('host', from);
   const { divergence } = host;
   if (divergence === undefined) return unchanged({ differs: 0 });
   const problem = sourceProblem(tx.state, host, source) ?? orderProblem(tx.state, host);

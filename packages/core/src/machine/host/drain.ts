@@ -13,10 +13,8 @@ import { vmsToDrain } from '../move/parked.ts';
 import { unstartedFrom } from '../move/starts.ts';
 import { keepCordon } from '../rollout/cordon.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, notMember, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
-
-const HINT = '`n3xctl host list` shows those that do';
 
 function vmCountText(count: number): string {
   return count === 1 ? '1 VM' : `${count} VMs`;
@@ -26,7 +24,7 @@ function vmCountText(count: number): string {
 export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'>): Verdict {
   const { mode, parallel, deadlineMs, isOff } = command;
   const host = tx.state.hostByName(command.name);
-  if (host === undefined) return notFound('host', command.name, HINT);
+  if (host === undefined) return notFound('host', command.name);
   const values = { hostId: host.id };
   if (host.membership === 'leaving') {
     return no(ERROR_CODES.refused, `host ${host.name} is leaving the cluster: there is nothing to drain`, {
@@ -92,7 +90,7 @@ export function cancelDrainMoves(tx: Transaction, host: Host, reason: string): v
 /** Applies `hostUndrain`: ends the drain and the cordon of a host. */
 export function applyHostUndrain(tx: Transaction, command: HostCommand<'hostUndrain'>): Verdict {
   const host = tx.state.hostByName(command.name);
-  if (host === undefined) return notFound('host', command.name, HINT);
+  if (host === undefined) return notFound('host', command.name);
   const { drain, cordonedSinceMs, ...rest } = host;
   if (drain === undefined && cordonedSinceMs === undefined) return unchanged({ hostId: host.id });
   cancelDrainMoves(tx, host, `the drain of ${host.name} was ended`);
@@ -107,7 +105,7 @@ export function applyHostUndrain(tx: Transaction, command: HostCommand<'hostUndr
 export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDrainNote'>): Verdict {
   const { hostId, index, outcome } = command;
   const host = tx.state.host(hostId);
-  if (host === undefined) return notFound('host', String(hostId), 'it is not a member');
+  if (host === undefined) return notMember(hostId);
   const before = host.drain;
   // The note is about an earlier drain, or one that has ended.
   if (before === undefined || before.index !== index || !isDraining(before)) return unchanged();

@@ -24,7 +24,7 @@ import { keepCordon } from '../rollout/cordon.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, notMember, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 import { bannedKeyRefusal } from './compromised.ts';
 import { cancelDrainMoves } from './drain.ts';
@@ -185,17 +185,13 @@ export function applyHostJoin(tx: Transaction, command: HostCommand<'hostJoin'>,
   return done({ hostId: id });
 }
 
-function unknownId(id: number): Verdict {
-  return notFound('host', String(id), 'it is no member');
-}
-
 /**
  * Applies `hostReport`, and emits events for what has changed. Keeps the role from the join, because a token may have
  * overridden the configuration.
  */
 export function applyHostReport(tx: Transaction, command: HostCommand<'hostReport'>): Verdict {
   const host = tx.state.host(command.hostId);
-  if (host === undefined) return unknownId(command.hostId);
+  if (host === undefined) return notMember(command.hostId);
   const settings = { ...command.settings, role: host.settings.role };
   const hasSameConfig = same(host.settings, settings) && same(host.addresses, command.addresses);
   if (hasSameConfig && same(host.facts, command.facts)) return unchanged();
@@ -261,7 +257,7 @@ function noteSetAside(tx: Transaction, host: Host, names: readonly string[]): vo
  */
 export function applyHostReachable(tx: Transaction, command: HostCommand<'hostReachable'>): Verdict {
   const host = tx.state.host(command.hostId);
-  if (host === undefined) return unknownId(command.hostId);
+  if (host === undefined) return notMember(command.hostId);
   const { reachable } = command;
   const trouble = reachable ? undefined : command.trouble;
   const inOutage = reachable ? undefined : command.inOutage;
@@ -291,7 +287,7 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
 /** Applies `hostSet`: changes the role, the labels or the cordon of a host. */
 export function applyHostSet(tx: Transaction, command: HostCommand<'hostSet'>): Verdict {
   const host = tx.state.hostByName(command.name);
-  if (host === undefined) return notFound('host', command.name, '`n3xctl host list` shows those that do');
+  if (host === undefined) return notFound('host', command.name);
   const role = command.role ?? host.settings.role;
   const mayVote = host.membership !== 'leaving' && host.settings.role !== 'agent';
   if (mayVote && role === 'agent' && otherPossibleVoters(tx, host).length === 0) {

@@ -98,7 +98,7 @@ function volumesOn({ state }: Transaction, hostId: number): string[] {
  */
 export function applyHostLeave(tx: Transaction, command: HostCommand<'hostLeave'>): Verdict {
   const host = tx.state.hostByName(command.name);
-  if (host === undefined) return notFound('host', command.name, '`n3xctl host list` shows those that do');
+  if (host === undefined) return notFound('host', command.name);
   if (host.membership === 'leaving') return unchanged({ hostId: host.id });
   const refusal = departureRefusal(tx, host) ?? lastReaderRefusal(tx.state, host);
   if (refusal !== undefined) return refusal;
@@ -137,7 +137,7 @@ function removeCompromised(tx: Transaction, name: string): Verdict {
   const former = tx.state.cluster?.formerHosts?.findLast((one) => one.name === name);
   const host = tx.state.hostByName(name);
   if (host === undefined) {
-    if (former === undefined) return notFound('host', name, '`n3xctl host list` shows all hosts');
+    if (former === undefined) return notFound('host', name);
     const newName = tx.state.hostByPeer(former.peerId)?.name;
     if (newName === undefined) return distrust(tx, former);
     return no(ERROR_CODES.refused, `host ${name} has joined again as ${newName}: remove it under that name`, { name });
@@ -158,7 +158,7 @@ function removeCompromised(tx: Transaction, name: string): Verdict {
 export function applyHostRemove(tx: Transaction, command: HostCommand<'hostRemove'>): Verdict {
   if (command.compromised === true) return removeCompromised(tx, command.name);
   const host = tx.state.hostByName(command.name);
-  if (host === undefined) return notFound('host', command.name, '`n3xctl host list` shows those that do');
+  if (host === undefined) return notFound('host', command.name);
   const { name } = host;
   const vms = [...tx.state.vmsOnHost(host.id)].map((vm) => vm.name).sort();
   const values = { hostId: host.id, vms: vms.length };

@@ -32,7 +32,7 @@ export function bmcSecretRefusal(state: ClusterState, name: string): Verdict | u
 /** Applies `hostPowerMethod`. A `method` of null deletes the host's method. */
 export function applyHostPowerMethod(tx: Transaction, { name, method }: HostCommand<'hostPowerMethod'>): Verdict {
   const host = tx.state.hostByName(name);
-  if (host === undefined) return notFound('host', name, '`n3xctl host list` shows all hosts');
+  if (host === undefined) return notFound('host', name);
   const { powerMethod = null, ...rest } = host;
   if (same(powerMethod, method)) return unchanged();
   if (method === null) {

@@ -1,7 +1,7 @@
 /** Records that the commands of a host, or of its controllers, keep being refused. */
 import { aboutHost } from '../about.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, notMember, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 
 /**
@@ -10,7 +10,7 @@ import type { HostCommand } from './commands.ts';
  */
 export function applyHostRefusal(tx: Transaction, { hostId, refusal }: HostCommand<'hostRefusal'>): Verdict {
   const host = tx.state.host(hostId);
-  if (host === undefined) return notFound('host', String(hostId), 'it is no member');
+  if (host === undefined) return notMember(hostId);
   const { refusal: before, ...rest } = host;
   if (before?.work === refusal?.work && before?.code === refusal?.code) return unchanged();
   tx.put({ ...rest, ...(refusal && { refusal }) });

@@ -1,7 +1,7 @@
 /** Applies the commands by which a host replaces its peer key, the key by which other hosts know it. */
 import { ERROR_CODES } from '../../base/errors.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, notMember, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 import { bannedKeyRefusal } from './compromised.ts';
 
@@ -10,7 +10,7 @@ import { bannedKeyRefusal } from './compromised.ts';
  */
 export function applyHostRekeyAsk(tx: Transaction, { name }: HostCommand<'hostRekeyAsk'>): Verdict {
   const host = tx.state.hostByName(name);
-  if (host === undefined) return notFound('host', name, '`n3xctl host list` shows all hosts');
+  if (host === undefined) return notFound('host', name);
   const { membership, peerId } = host;
   if (membership !== 'voter' && membership !== 'learner') {
     const message = `host ${name} is ${membership}, and only members replace their keys: see \`n3xctl host list\``;
@@ -25,7 +25,7 @@ export function applyHostRekeyAsk(tx: Transaction, { name }: HostCommand<'hostRe
 /** Applies `hostRekey`. It is accepted even without a stored request, because a recovery may have lost the request. */
 export function applyHostRekey(tx: Transaction, { hostId, from, to }: HostCommand<'hostRekey'>): Verdict {
   const host = tx.state.host(hostId);
-  if (host === undefined) return notFound('host', String(hostId), 'it is no member');
+  if (host === undefined) return notMember(hostId);
   if (host.peerId === to) return unchanged();
   const { name } = host;
   if (host.peerId !== from || host.removed !== undefined || tx.state.hostByPeer(to) !== undefined) {

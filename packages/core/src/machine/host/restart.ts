@@ -11,7 +11,7 @@ import { aboutHost } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import { stopWaitSeconds } from '../start-order/graph.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notMember, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 
 /**
@@ -55,7 +55,7 @@ export function applyHostRestarting(
   { cluster }: Entry,
 ): Verdict {
   const host = tx.state.host(hostId);
-  if (host === undefined) return notFound('host', String(hostId), 'it is no member');
+  if (host === undefined) return notMember(hostId);
   // A host that loses the quorum may be the next to shut down, and could then not ask again. So it also gets time to
   // stop its guests.
   const mayStopGuests = cause === 'shutdown' || cause === 'quorum';

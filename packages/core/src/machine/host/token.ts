@@ -60,7 +60,7 @@ export function applyTokenCreate(tx: Transaction, command: HostCommand<'tokenCre
 
 export function applyTokenRevoke(tx: Transaction, command: HostCommand<'tokenRevoke'>): Verdict {
   const token = tx.state.table('token').get(command.id);
-  if (token === undefined) return notFound('token', command.id, '`n3xctl token list` shows those that do');
+  if (token === undefined) return notFound('token', command.id);
   tx.delete(token);
   tx.event({ kind: 'token', name: token.id }, 'TokenRevoked', 'revoked');
   return done();

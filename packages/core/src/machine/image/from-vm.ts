@@ -11,13 +11,12 @@ import { isMachineVolume } from '../../model/vm/boot-limits.ts';
 import { type Vm, type VmSpec, vmVolumes } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import type { VmVolume } from '../../model/volume/volume.ts';
-import { holdersOf, unknownSnapshot } from '../snapshot/find.ts';
+import { holdersOf } from '../snapshot/find.ts';
 import { requestSnapshot, snapshotProblem } from '../snapshot/request.ts';
 import { partOf, sourceProblem } from '../snapshot/restore.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, type Verdict } from '../verdict.ts';
-import { unknownVm } from '../vm/vm.ts';
+import { done, no, notFound, type Verdict } from '../verdict.ts';
 import type { ImageCommand } from './commands.ts';
 
 /** The disk of a VM as the source of an image. */
@@ -71,7 +70,7 @@ function earlierData(
   on?: number,
 ): DataLocation | Verdict | string {
   const snapshot = state.table('snapshot').get(id);
-  if (snapshot === undefined) return unknownSnapshot(id);
+  if (snapshot === undefined) return notFound('snapshot', id);
   const part = partOf(snapshot, volume);
   if (part === undefined) return `snapshot ${snapshot.name} lacks its volume ${volume.name}`;
   const problem = sourceProblem(state, snapshot, vm.name);
@@ -90,7 +89,7 @@ export function findDisk(tx: Transaction, command: ImageCommand<'imageCreate'>, 
   if (projectOf(source.vm) !== projectOf(name))
     return refuse(`projects do not share images, so create it in the project ${projectOf(source.vm)}`);
   const vm = tx.state.vm(source.vm);
-  if (vm === undefined) return unknownVm(source.vm);
+  if (vm === undefined) return notFound('vm', source.vm);
   const machine = machineOf(vm.spec);
   if (machine === undefined) {
     const wayOut = vm.spec.source.kind === 'flake' ? 'use its flake again' : `run \`n3xctl vm clone ${vm.name} NEW\``;

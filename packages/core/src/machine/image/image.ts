@@ -11,12 +11,11 @@ import { projectOf } from '../../model/vm/vm-name.ts';
 import { poolNames } from '../../model/volume/pool.ts';
 import { aboutVm } from '../about.ts';
 import { findProject } from '../project/find.ts';
-import { unknownProject } from '../project/project.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import { inOrder } from '../state/in-order.ts';
 import { recordHash } from '../state/record-hash.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, notMember, unchanged, type Verdict } from '../verdict.ts';
 import { unusedText } from '../volume/unused-text.ts';
 import type { ImageCommand } from './commands.ts';
 import { findDisk, snapshotDisk, type VmSource } from './from-vm.ts';
@@ -93,7 +92,7 @@ export function applyImageCreate(tx: Transaction, command: ImageCommand<'imageCr
   const { state } = tx;
   const project = projectOf(name);
   const known = state.table('image').get(name);
-  if (findProject(state, project) === undefined) return unknownProject(project);
+  if (findProject(state, project) === undefined) return notFound('project', project);
   if (known !== undefined && (imageState(known) === 'pending' || imageState(known) === 'ready')) {
     if (isRepeated(known, request)) return unchanged();
     const message = `image ${name} exists, and images never change: choose another name, or run \`n3xctl image delete ${name}\` first`;
@@ -109,7 +108,7 @@ export function applyImageCreate(tx: Transaction, command: ImageCommand<'imageCr
   const copies: ImageCopy[] = [];
   if (on !== undefined || request.source.type === 'upload') {
     const host = state.host(on);
-    if (host === undefined) return notFound('host', String(on), 'it is no member');
+    if (host === undefined) return notMember(on);
     const copy = firstCopy(tx, command, host);
     if ('ok' in copy) return copy;
     copies.push(copy);
@@ -125,7 +124,7 @@ export function applyImageCreate(tx: Transaction, command: ImageCommand<'imageCr
 export function applyImageDelete(tx: Transaction, { name, id }: ImageCommand<'imageDelete'>): Verdict {
   const image = tx.state.table('image').get(name);
   if (id !== undefined && image?.id !== id) return unchanged();
-  if (image === undefined) return notFound('image', name, '`n3xctl image list` shows those that do');
+  if (image === undefined) return notFound('image', name);
   const users = usersOf(tx.state, name);
   if (users.length > 0) {
     const wayOut =

@@ -91,7 +91,7 @@ function useRefusal(state: ClusterState, owner: string, use: ImageUse): Verdict 
   const { ref } = use;
   const image = imageOf(state, owner, ref);
   if (isAddedByUse(state, owner, ref)) return image === undefined ? countRefusal(state, projectOf(owner)) : undefined;
-  if (image === undefined) return notFound('image', imageNameFor(owner, ref), 'add it with `n3xctl image create`');
+  if (image === undefined) return notFound('image', imageNameFor(owner, ref));
   const trouble = imageTroubleText(image);
   const why = trouble === undefined ? mismatchOf(image, use) : `image ${image.name} ${trouble}`;
   return why === undefined ? undefined : no(ERROR_CODES.refused, why, { name: owner, image: image.name });

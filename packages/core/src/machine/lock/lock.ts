@@ -187,7 +187,7 @@ function claimToBreak(lock: Lock, command: LockCommand<'lockBreak'>): HeldClaim 
 export function applyLockBreak(tx: Transaction, command: LockCommand<'lockBreak'>): Verdict {
   const { name, reason } = command;
   const lock = tx.state.table('lock').get(name);
-  if (lock === undefined) return notFound('lock', name, 'nobody holds it; `n3xctl lock list` shows those in use');
+  if (lock === undefined) return notFound('lock', name);
   const claim = claimToBreak(lock, command);
   if ('ok' in claim) return claim;
   const refusal = rolloutClaimRefusal(name, claim);

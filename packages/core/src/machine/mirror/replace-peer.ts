@@ -60,8 +60,7 @@ export function applyVolumeReplacePeer(tx: Transaction, { uid, host }: MirrorCom
   const { peer } = volume.mirror ?? {};
   if (peer === undefined) return refuse('only volumes that exist in a DRBD pool have one');
   const named = host === undefined ? undefined : state.hostByName(host);
-  if (host !== undefined && named === undefined)
-    return notFound('host', host, '`n3xctl host list` shows those that do');
+  if (host !== undefined && named === undefined) return notFound('host', host);
   const all = (vm === undefined ? [volume] : vmVolumes(vm)).flatMap(({ mirror }) =>
     mirror?.peer === undefined ? [] : (findMirrored(state, mirror.name) ?? []),
   );

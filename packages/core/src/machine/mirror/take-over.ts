@@ -82,7 +82,7 @@ export function finishMirroredDeletions(tx: Transaction, host: Host): void {
 export function moveMirrored(tx: Transaction, volume: StoredVolume, link: VolumeMirror, hostName: string): Verdict {
   const { uid, pool } = volume;
   const host = tx.state.hostByName(hostName);
-  if (host === undefined) return notFound('host', hostName, '`n3xctl host list` shows those that do');
+  if (host === undefined) return notFound('host', hostName);
   if (volume.place?.hostId === host.id) return unchanged({ hostId: host.id });
   const refuse = (why: string): Verdict =>
     no(ERROR_CODES.refused, `volume ${uid} cannot be moved to ${host.name}: ${why}`, { uid, host: host.name });

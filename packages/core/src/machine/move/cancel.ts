@@ -16,7 +16,7 @@ export function applyVmMigrateCancel(
   { name, ifModifiedIndex }: MoveCommand<'vmMigrateCancel'>,
 ): Verdict {
   const vm = tx.state.vm(name);
-  if (vm === undefined) return notFound('VM', name, '`n3xctl vm list` shows those that do');
+  if (vm === undefined) return notFound('vm', name);
   const conflict = staleRequestRefusal('VM', vm, ifModifiedIndex);
   if (conflict !== undefined) return conflict;
   const preemptor = preemptedBy(vm);

@@ -15,7 +15,7 @@ import type { Entry } from '../kind.ts';
 import { assign, unfit } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, notMember, unchanged, type Verdict } from '../verdict.ts';
 import { unsettleVolumes, volumesToCopy } from '../volume/volumes.ts';
 import type { MoveCommand } from './commands.ts';
 import { findMove, giveUp, loadsWithout, warnOfEndedReplicas } from './moving.ts';
@@ -66,7 +66,7 @@ export function applyVmMoveCopied(tx: Transaction, command: MoveCommand<'vmMoveC
   const { vm, move } = found;
   if (move.targetId !== command.hostId || move.step !== 'copy') return unchanged();
   const target = tx.state.host(command.hostId);
-  if (target === undefined) return notFound('host', String(command.hostId), 'it is no member');
+  if (target === undefined) return notMember(command.hostId);
   const cancelMove = (message: string): Verdict => {
     const moveFailure = { hostId: target.id, message: message.slice(0, 256), atMs: tx.atMs };
     giveUp(tx, { ...vm, moveFailure }, message);

@@ -142,7 +142,7 @@ export function beginMove(tx: Transaction, command: MoveRequest, together?: Grou
   const { name, uid, epoch, cause, targetId } = command;
   const found = state.vm(name);
   if (found === undefined || found.uid !== uid)
-    return notFound('VM', name, 'it was deleted while its move was planned');
+    return notFound('vm', name, 'it was deleted while its move was planned');
   const vm = atItsData(state, found);
   const { assignment } = vm;
   const source = assignment === null ? undefined : state.host(assignment.hostId);

@@ -50,7 +50,7 @@ export function applyVmMoveTogether(
   const group: Vm[] = [];
   for (const { name } of moves) {
     const vm = tx.state.vm(name);
-    if (vm === undefined) return notFound('VM', name, 'it went while its move was planned');
+    if (vm === undefined) return notFound('vm', name, 'it went while its move was planned');
     if (group.includes(vm)) return no(ERROR_CODES.invalid, `VM ${name} is named twice`, { name });
     group.push(vm);
   }

@@ -4,7 +4,7 @@ import { isOrigin } from '../../model/needs/needs.ts';
 import { kind } from '../kind.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, notMember, unchanged, type Verdict } from '../verdict.ts';
 import { NEEDS_COMMANDS, type NeedsCommand } from './commands.ts';
 
 function applyVmSetupSeen(tx: Transaction, { hostId, name, uid, setup }: NeedsCommand<'vmSetupSeen'>): Verdict {
@@ -21,7 +21,7 @@ function applyVmSetupSeen(tx: Transaction, { hostId, name, uid, setup }: NeedsCo
 
 function applyHostNeeds(tx: Transaction, { hostId, unmet }: NeedsCommand<'hostNeeds'>): Verdict {
   const host = tx.state.host(hostId);
-  if (host === undefined) return notFound('host', String(hostId), 'it is no member');
+  if (host === undefined) return notMember(hostId);
   const { unmetNeeds: before, ...rest } = host;
   const after = unmet.vms.length + unmet.taps.length === 0 ? undefined : unmet;
   if (same(before, after)) return unchanged();

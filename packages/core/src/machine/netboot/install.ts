@@ -80,7 +80,7 @@ function acceptRefusal(state: ClusterState, command: Accept): Verdict | undefine
   const unfit = whyUnfit(command);
   if (unfit !== undefined) return no(ERROR_CODES.invalid, unfit, { name });
   const missing = Object.values(files).find((secret) => state.table('secret').get(secret) === undefined);
-  if (missing !== undefined) return notFound('secret', missing, `create it with \`n3xctl secret set ${missing}\``);
+  if (missing !== undefined) return notFound('secret', missing);
   const choice = chooseDisks(machine, command);
   if ('error' in choice) return { ok: false, error: choice.error };
   const [taken] = [...choice.disks.values()].flatMap((disk) => memberDiskProblem(state, disk) ?? []);
@@ -139,7 +139,7 @@ export function applyInstallAccept(tx: Transaction, command: Accept): Verdict {
 /** Applies `installCancel`. The result says whether the installer may have written to the disks. */
 export function applyInstallCancel(tx: Transaction, { name }: NetbootCommand<'installCancel'>): Verdict {
   const install = tx.state.table('install').get(name);
-  if (install === undefined) return notFound('install', name, '`n3xctl host list --discovered` shows all installs');
+  if (install === undefined) return notFound('install', name);
   deleteInstall(tx, install);
   tx.event({ kind: 'install', name }, 'Rejected', 'its machine may no longer join');
   return done({ hasWritten: Number(install.hasWritten === true) });

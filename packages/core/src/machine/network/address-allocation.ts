@@ -24,6 +24,7 @@ import { inForce } from '../in-force.ts';
 import { rangeAt, type SubnetPlan } from '../state/address-book.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
+import { unknownHint } from '../unknown-text.ts';
 import { no, notFound, type Verdict } from '../verdict.ts';
 import { guestMtu } from './mtu.ts';
 
@@ -200,7 +201,7 @@ export function unknownNetworkHint(state: ClusterState, name: string): string {
   if (untaggedNetwork !== undefined)
     return `network ${untaggedNetwork} has that bridge, so use --net ${untaggedNetwork}`;
   if (bridged.length > 0) return '`n3xctl network list` shows the networks on that bridge';
-  return '`n3xctl network list` shows those that do';
+  return unknownHint('network', name);
 }
 
 /**

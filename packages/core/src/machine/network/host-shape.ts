@@ -38,7 +38,7 @@ function endEarly(tx: Transaction, { shape, ...rest }: Host): Verdict {
 export function applyHostShape(tx: Transaction, command: NetworkCommand<'hostShape'>): Verdict {
   const { name, shape: profile, seconds, acceptFreeze } = command;
   const host = tx.state.hostByName(name);
-  if (host === undefined) return notFound('host', name, '`n3xctl host list` shows all hosts');
+  if (host === undefined) return notFound('host', name);
   if (profile === null) return endEarly(tx, host);
   const unknownProfile = profileRefusal(tx.state, profile);
   if (unknownProfile !== undefined) return unknownProfile;

@@ -49,10 +49,6 @@ function aboutNetwork(name: string): { kind: 'network'; name: string } {
   return { kind: 'network', name };
 }
 
-function unknownNetwork(name: string): Verdict {
-  return notFound('network', name, '`n3xctl network list` shows those that do');
-}
-
 /** The subnets or the bridge of a network, as text. */
 function specText(spec: NetworkSpec): string {
   if (spec.link?.bridge !== undefined) return `the ${bridgeText(spec.link.bridge, spec.link)}`;
@@ -325,7 +321,7 @@ function vlanRefusal(
 
 export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkCommand<'networkSet'>): Verdict {
   const network = tx.state.table('network').get(name);
-  if (network === undefined) return unknownNetwork(name);
+  if (network === undefined) return notFound('network', name);
   const refusal =
     addressChangeRefusal(tx.state, network, changes) ??
     vlanRefusal(network, changes) ??
@@ -366,7 +362,7 @@ export function applyNetworkSet(tx: Transaction, { name, changes }: NetworkComma
  */
 export function applyNetworkDelete(tx: Transaction, { name }: NetworkCommand<'networkDelete'>): Verdict {
   const network = tx.state.table('network').get(name);
-  if (network === undefined) return unknownNetwork(name);
+  if (network === undefined) return notFound('network', name);
   const uses = tx.state.indexes.networkUses(name);
   const held = heldCount(network);
   const facts = { kind: 'network', name, uses, held };

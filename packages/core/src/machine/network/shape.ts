@@ -9,7 +9,7 @@ import { profileRefusal } from './profiles.ts';
 /** `vmShape`. The profile is no part of the spec, so the VM keeps its revision and keeps running. */
 export function applyVmShape(tx: Transaction, { name, shape }: NetworkCommand<'vmShape'>): Verdict {
   const vm = tx.state.vm(name);
-  if (vm === undefined) return notFound('VM', name, '`n3xctl vm list` shows all VMs');
+  if (vm === undefined) return notFound('vm', name);
   const { shape: before = null, ...rest } = vm;
   if (before === shape) return unchanged();
   const refusal = profileRefusal(tx.state, shape);

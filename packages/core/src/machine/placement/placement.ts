@@ -27,7 +27,7 @@ function findDecisionVm(
 ): { vm: Vm } | { refusal: Verdict } {
   const { name, uid, baseIndex } = command;
   const vm = tx.state.vm(name);
-  if (vm === undefined) return { refusal: notFound('VM', name, 'it was deleted during its placement') };
+  if (vm === undefined) return { refusal: notFound('vm', name, 'it was deleted during its placement') };
   if (vm.uid !== uid || vm.modifiedIndex !== baseIndex) {
     const message = `VM ${name} has changed since index ${baseIndex}, which the decision was made from: decide again`;
     return { refusal: no(ERROR_CODES.conflict, message, { name, modifiedIndex: vm.modifiedIndex }) };
@@ -57,11 +57,11 @@ export function applyVmAssign(tx: Transaction, command: PlacementCommand<'vmAssi
 /** Applies `vmPlace`, a user's choice of a host. The same rules apply as for the scheduler. */
 export function applyVmPlace(tx: Transaction, command: PlacementCommand<'vmPlace'>, { cluster }: Entry): Verdict {
   const vm = tx.state.vm(command.name);
-  if (vm === undefined) return notFound('VM', command.name, '`n3xctl vm list` shows those that do');
+  if (vm === undefined) return notFound('vm', command.name);
   const conflict = staleRequestRefusal('VM', vm, command.ifModifiedIndex);
   if (conflict !== undefined) return conflict;
   const host = tx.state.hostByName(command.host);
-  if (host === undefined) return notFound('host', command.host, '`n3xctl host list` shows those that do');
+  if (host === undefined) return notFound('host', command.host);
   if (vm.assignment?.hostId === host.id) return unchanged({ hostId: host.id, epoch: vm.assignment.epoch });
   // A stopped VM normally gets no host. An imported VM is the exception: it must get its volumes without a start,
   // because its original may still run.

@@ -167,18 +167,9 @@ function findTarget(
   { name, ifModifiedIndex }: { name: string; ifModifiedIndex?: number | undefined },
 ): { project: Project } | { refusal: Verdict } {
   const project = findProject(tx.state, name);
-  if (project === undefined) return { refusal: unknownProject(name) };
+  if (project === undefined) return { refusal: notFound('project', name) };
   const refusal = staleRequestRefusal('project', project, ifModifiedIndex);
   return refusal === undefined ? { project } : { refusal };
-}
-
-/** The error for a project that does not exist. */
-export function unknownProject(name: string): Verdict {
-  return notFound(
-    'project',
-    name,
-    `\`n3xctl project create ${name}\` makes it, \`n3xctl project list\` shows those that do`,
-  );
 }
 
 export function applyProjectSet(tx: Transaction, command: ProjectCommand<'projectSet'>): Verdict {

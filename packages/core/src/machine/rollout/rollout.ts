@@ -23,7 +23,6 @@ import { resumeDrains, suspendDrains } from './drains.ts';
 import { followOf } from './followed.ts';
 import { failuresOf, hostOf, hostsOf, listed } from './guard.ts';
 
-const NOT_FOUND_HINT = '`n3xctl rollout list` lists them';
 /** The subject of an event about a rollout. */
 export function aboutRollout({ name }: Pick<Rollout, 'name'>): { kind: 'rollout'; name: string } {
   return { kind: 'rollout', name };
@@ -80,7 +79,7 @@ function selectHosts(state: ClusterState, command: RolloutCommand<'rolloutCreate
   const found = new Map<number, Host>();
   for (const name of command.hosts) {
     const host = members.find((one) => one.name === name);
-    if (host === undefined) return notFound('host', name, '`n3xctl host list` shows those that do');
+    if (host === undefined) return notFound('host', name);
     if (select !== undefined && !hasLabels(host, select)) continue;
     found.set(host.id, host);
   }
@@ -300,7 +299,7 @@ export function applyRolloutAction(
   onlyIll = false,
 ): Verdict {
   const rollout = tx.state.table('rollout').get(name);
-  if (rollout === undefined) return notFound('rollout', name, NOT_FOUND_HINT);
+  if (rollout === undefined) return notFound('rollout', name);
   const { state } = rollout;
   const about = aboutRollout(rollout);
   switch (action) {

@@ -11,7 +11,6 @@ import { projectOf } from '../../model/vm/vm-name.ts';
 import { bmcSecretRefusal } from '../host/power-method.ts';
 import { inForce } from '../in-force.ts';
 import { findProject } from '../project/find.ts';
-import { unknownProject } from '../project/project.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -22,10 +21,6 @@ import type { SecretCommand } from './commands.ts';
 import { isLocked, rewrapped } from './readers.ts';
 import { secretsIn, secretsOfSet, secretUses } from './uses.ts';
 
-function unknownSecret(name: string): Verdict {
-  return notFound('secret', name, '`n3xctl secret list` shows all secrets');
-}
-
 function changedMeanwhile(name: string): Verdict {
   const message = `secret ${name} or its readers changed at the same time, and nothing was done: send a new request`;
   return no(ERROR_CODES.conflict, message, { name });
@@ -33,7 +28,7 @@ function changedMeanwhile(name: string): Verdict {
 
 function creationRefusal(state: ClusterState, name: string): Verdict | undefined {
   const project = projectOf(name);
-  if (findProject(state, project) === undefined) return unknownProject(project);
+  if (findProject(state, project) === undefined) return notFound('project', project);
   const limitRefusal = (what: string, maximum: number): Verdict =>
     no(ERROR_CODES.refused, `${what} has ${maximum} secrets, which is its limit: delete one first`, { name });
   if (state.table('secret').size >= SECRETS_MAX) return limitRefusal('the cluster', SECRETS_MAX);
@@ -80,9 +75,10 @@ export function applySecretSet(tx: Transaction, command: SecretCommand<'secretSe
   const { name, draft } = command;
   const existing = state.table('secret').get(name);
   if (draft.baseIndex !== (existing?.changedIndex ?? 0)) return changedMeanwhile(name);
-  if (draft.value === undefined) return existing === undefined ? unknownSecret(name) : keepValue(tx, existing, command);
+  if (draft.value === undefined)
+    return existing === undefined ? notFound('secret', name) : keepValue(tx, existing, command);
   if (existing === undefined) {
-    const refusal = command.rotate ? unknownSecret(name) : creationRefusal(state, name);
+    const refusal = command.rotate ? notFound('secret', name) : creationRefusal(state, name);
     if (refusal !== undefined) return refusal;
   }
   const version = (existing?.version ?? 0) + 1;
@@ -117,7 +113,7 @@ export function applySecretSet(tx: Transaction, command: SecretCommand<'secretSe
 export function applySecretDelete(tx: Transaction, { name, draft }: SecretCommand<'secretDelete'>): Verdict {
   const { state } = tx;
   const secret = state.table('secret').get(name);
-  if (secret === undefined) return unknownSecret(name);
+  if (secret === undefined) return notFound('secret', name);
   if (draft.baseIndex !== secret.changedIndex) return changedMeanwhile(name);
   const set = [...state.table('vmset').all()].find((one) => secretsOfSet(one).includes(name));
   const user = (set ?? secretUses(state).get(name)?.[0])?.name;
@@ -136,10 +132,10 @@ export function applySecretDelete(tx: Transaction, { name, draft }: SecretComman
 export function applySecretDeliver(tx: Transaction, command: SecretCommand<'secretDeliver'>): Verdict {
   const { name } = command;
   const secret = tx.state.table('secret').get(name);
-  if (secret === undefined) return unknownSecret(name);
+  if (secret === undefined) return notFound('secret', name);
   const hosts = command.hosts === 'all' ? 'all' : [...new Set(command.hosts)].sort();
   const unknownHost = hosts === 'all' ? undefined : hosts.find((host) => tx.state.hostByName(host) === undefined);
-  if (unknownHost !== undefined) return notFound('host', unknownHost, '`n3xctl host list` shows all hosts');
+  if (unknownHost !== undefined) return notFound('host', unknownHost);
   const { droppedHosts = [], ...rest } = secret;
   // `droppedHosts` names hosts that had the secret and have left the cluster. Keep those that have not joined again,
   // because the user cannot name them in a new list.

@@ -9,7 +9,7 @@ import type { Entry } from '../kind.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notMember, unchanged, type Verdict } from '../verdict.ts';
 import type { SecretCommand } from './commands.ts';
 import { addWraps, canOpen, isLocked, rewrapped } from './readers.ts';
 import { secretUses } from './uses.ts';
@@ -49,7 +49,7 @@ export function applySecretRecovery(
 /** Applies `hostSealKeys`, in which a host reports the public halves of its seal keys. */
 export function applyHostSealKeys(tx: Transaction, { hostId, sealKeys }: SecretCommand<'hostSealKeys'>): Verdict {
   const host = tx.state.host(hostId);
-  if (host === undefined) return notFound('host', String(hostId), 'it is no member');
+  if (host === undefined) return notMember(hostId);
   if (same(host.sealKeys ?? [], sealKeys)) return unchanged();
   tx.put({ ...host, sealKeys });
   return done();

@@ -29,7 +29,6 @@ import { inForce } from '../in-force.ts';
 import { bridgedInterfaceRefusal } from '../network/bridged.ts';
 import { clusterPortRefusal } from '../network/cluster-ports.ts';
 import { findProject } from '../project/find.ts';
-import { unknownProject } from '../project/project.ts';
 import { missingSecretRefusal } from '../secret/uses.ts';
 import { startOrderRefusal } from '../start-order/changes.ts';
 import { same } from '../state/difference.ts';
@@ -97,7 +96,7 @@ export function applyVmSetCreate(tx: Transaction, command: VmSetCommand<'vmSetCr
     );
   }
   const project = projectOf(name);
-  if (findProject(tx.state, project) === undefined) return unknownProject(project);
+  if (findProject(tx.state, project) === undefined) return notFound('project', project);
   if (tx.state.vm(name) !== undefined) {
     return no(ERROR_CODES.conflict, `there is a VM ${name}, and sets share their names with VMs: choose another name`, {
       name,
@@ -140,7 +139,7 @@ function findTarget(
   command: { name: string; ifGeneration?: number | undefined },
 ): { set: VmSet } | { refusal: Verdict } {
   const set = tx.state.table('vmset').get(command.name);
-  if (set === undefined) return { refusal: notFound('set', command.name, '`n3xctl vm sets` shows those that do') };
+  if (set === undefined) return { refusal: notFound('vmset', command.name) };
   const { ifGeneration } = command;
   if (ifGeneration !== undefined && ifGeneration !== set.generation) {
     const message = `the set ${set.name} has changed: it is at generation ${set.generation}, the request was made for ${ifGeneration}. Read it again`;

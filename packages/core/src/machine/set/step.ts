@@ -36,7 +36,7 @@ function refused(set: VmSet, why: string): Verdict {
 export function applyVmSetStep(tx: Transaction, command: VmSetCommand<'vmSetStep'>, { cluster }: Entry): Verdict {
   const { name, uid, step } = command;
   const set = tx.state.table('vmset').get(name);
-  if (set === undefined || set.uid !== uid) return notFound('set', name, 'it was deleted while the step was planned');
+  if (set === undefined || set.uid !== uid) return notFound('vmset', name, 'it was deleted while the step was planned');
   switch (step.type) {
     case 'create':
       return createMember(tx, cluster, set, step.ordinal);

@@ -28,7 +28,6 @@ import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { awaitsBoot } from '../vm/failover.ts';
-import { unknownVm } from '../vm/vm.ts';
 import { isStoppedOnUnreachableHost, notStoppedRefusal } from '../volume/quiet.ts';
 import { failureProblem, roomProblem, volatileProblem } from '../volume/room.ts';
 import type { SnapshotCommand } from './commands.ts';
@@ -186,10 +185,10 @@ export function detachNewerRounds(tx: Transaction, since: number, replaced: read
 export function applyVmUseReplica(tx: Transaction, command: SnapshotCommand<'vmUseReplica'>, entry: Entry): Verdict {
   const { name, acceptLoss } = command;
   const vm = tx.state.vm(name);
-  if (vm === undefined) return unknownVm(name);
+  if (vm === undefined) return notFound('vm', name);
   const asked = command.host === undefined ? undefined : tx.state.hostByName(command.host);
   if (command.host !== undefined && asked === undefined) {
-    return notFound('host', command.host, '`n3xctl host list` shows those that do');
+    return notFound('host', command.host);
   }
   const choice = chooseFailover(tx.state, vm, tx.atMs, { acceptLoss, host: asked });
   if (!choice.ok) return no(ERROR_CODES.refused, `VM ${name} cannot fail over: ${choice.why}`, { name });

@@ -16,7 +16,6 @@ import {
 } from '../../model/snapshot/snapshot.ts';
 import { comesFrom, lineOf, type VmVolume } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
-import { notFound, type Verdict } from '../verdict.ts';
 import { volumeOf } from '../volume/volume-of.ts';
 
 /** A volume, and its VM if it has one. */
@@ -107,9 +106,4 @@ export function receiverBase(
     .sort((a, b) => rank(a) - rank(b) || distance(a) - distance(b));
   const part = base?.parts.find((one) => one.line === line) ?? base?.parts.find(({ name }) => name === stored?.name);
   return base === undefined || part === undefined ? undefined : { snapshot: base.id, uid: part.uid };
-}
-
-/** The answer for a snapshot that does not exist. */
-export function unknownSnapshot(id: string): Verdict {
-  return notFound('snapshot', id, '`n3xctl snapshot list` shows those that do');
 }

@@ -22,8 +22,7 @@ import { jobFilling } from '../backup/queue.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, unchanged, type Verdict } from '../verdict.ts';
-import { unknownVm } from '../vm/vm.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import { changingPool, unknownVolume, volumeOf } from '../volume/volume-of.ts';
 import type { SnapshotCommand } from './commands.ts';
@@ -221,7 +220,7 @@ export function applyVolumeSnapshot(tx: Transaction, { uid, as, quiesce }: Snaps
 
 export function applyVmSnapshot(tx: Transaction, { name, as, quiesce }: SnapshotCommand<'vmSnapshot'>): Verdict {
   const vm = tx.state.vm(name);
-  return vm === undefined ? unknownVm(name) : requestSnapshot(tx, { vm, purpose: 'user', name: as, quiesce });
+  return vm === undefined ? notFound('vm', name) : requestSnapshot(tx, { vm, purpose: 'user', name: as, quiesce });
 }
 
 /**

@@ -29,17 +29,16 @@ import { dataQuotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { isSuperseded } from '../state/unused-data.ts';
-import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { differsOnlyInVolumes } from '../vm/rollback.ts';
 import { draftUpdate, putUpdate } from '../vm/update.ts';
-import { unknownVm } from '../vm/vm.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import { detachedEmptyMib, failureProblem, freeMib, moreRoomText, spaceShortage } from '../volume/room.ts';
 import { dataFits, type RestoredVolume } from '../volume/thin.ts';
 import { unknownVolume, volumeOf } from '../volume/volume-of.ts';
 import { toVmVolume, volumeSpecs } from '../volume/volumes.ts';
 import type { SnapshotCommand } from './commands.ts';
-import { holdersOf, isOfDeletedVm, unknownSnapshot } from './find.ts';
+import { holdersOf, isOfDeletedVm } from './find.ts';
 import { putWithTargets } from './snapshot.ts';
 
 /**
@@ -330,7 +329,7 @@ export function restoreVolume(tx: Transaction, command: SnapshotCommand<'volumeR
   const found = volumeOf(tx.state, command.uid);
   if (found === undefined) return unknownVolume(command.uid);
   const snapshot = tx.state.table('snapshot').get(command.snapshot);
-  if (snapshot === undefined) return unknownSnapshot(command.snapshot);
+  if (snapshot === undefined) return notFound('snapshot', command.snapshot);
   const { volume, vm } = found;
   const stored = tx.state.table('volume').get(volume.uid);
   const part = partOf(snapshot, volume);
@@ -392,9 +391,9 @@ export function canRestoreWholeVm(snapshot: Snapshot, vm: Vm): boolean {
 /** Applies `vmRestore` without stopping the VM. With `isTrial`, the restore is only checked. */
 export function restoreWhole(tx: Transaction, command: SnapshotCommand<'vmRestore'>, isTrial = false): Verdict {
   const vm = tx.state.vm(command.name);
-  if (vm === undefined) return unknownVm(command.name);
+  if (vm === undefined) return notFound('vm', command.name);
   const snapshot = tx.state.table('snapshot').get(command.snapshot);
-  if (snapshot === undefined) return unknownSnapshot(command.snapshot);
+  if (snapshot === undefined) return notFound('snapshot', command.snapshot);
   const volumes = volumesToRestore(vm, snapshot);
   const restore = { snapshot, volumes, isTrial };
   const lacking = volumes.find((volume) => partOf(snapshot, volume) === undefined);

@@ -7,10 +7,10 @@ import { type Holder, holds, isPending, type Snapshot, snapshotIndex } from '../
 import { snapshotsInUse } from '../backup/bases.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { volumeOf } from '../volume/volume-of.ts';
 import type { SnapshotCommand } from './commands.ts';
-import { snapshotsOf, unknownSnapshot, volumesOf } from './find.ts';
+import { snapshotsOf, volumesOf } from './find.ts';
 import { canBeTaken, isNeeded, withWantedHosts } from './keeping.ts';
 
 const HOLDERS_MAX = 32;
@@ -187,7 +187,7 @@ function deleteProblem(state: ClusterState, snapshot: Snapshot): string | undefi
 
 export function applySnapshotDelete(tx: Transaction, { id }: SnapshotCommand<'snapshotDelete'>): Verdict {
   const snapshot = tx.state.table('snapshot').get(id);
-  if (snapshot === undefined) return unknownSnapshot(id);
+  if (snapshot === undefined) return notFound('snapshot', id);
   const problem = deleteProblem(tx.state, snapshot);
   if (problem !== undefined) {
     return no(ERROR_CODES.refused, `snapshot ${snapshot.name} cannot be deleted: ${problem}`, { id });

@@ -5,7 +5,7 @@ import { wantedBuild } from '../../model/vm/wanted-build.ts';
 import { kind } from '../kind.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, notMember, unchanged, type Verdict } from '../verdict.ts';
 import { STANDBY_COMMANDS, type StandbyChoice, type StandbyCommand, type StandbyReport } from './commands.ts';
 import { needsStandby } from './readiness.ts';
 
@@ -59,7 +59,7 @@ function applyStandbyChoose(tx: Transaction, { choices }: StandbyCommand<'standb
 }
 
 function applyStandbyReport(tx: Transaction, { hostId, reports }: StandbyCommand<'standbyReport'>): Verdict {
-  if (tx.state.host(hostId) === undefined) return notFound('host', String(hostId), 'it is no member');
+  if (tx.state.host(hostId) === undefined) return notMember(hostId);
   let changed = false;
   for (const one of reports) changed = storeReport(tx, hostId, one) || changed;
   return changed ? done() : unchanged();

@@ -27,7 +27,7 @@ export function cannotGive(tx: Transaction, grant: Grant): Verdict | undefined {
   const { project } = grant;
   const refusal = escalationRefusal(tx, [grant]);
   if (refusal !== undefined || project === undefined || findProject(tx.state, project) !== undefined) return refusal;
-  return notFound('project', project, `create it with \`n3xctl project create ${project}\``);
+  return notFound('project', project);
 }
 
 /**

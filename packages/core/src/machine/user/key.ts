@@ -172,7 +172,7 @@ export function revokeKey(tx: Transaction, key: Key, why: string): void {
 
 export function applyKeyRevoke(tx: Transaction, { id }: UserCommand<'keyRevoke'>): Verdict {
   const key = tx.state.table('key').get(id);
-  if (key === undefined) return notFound('key', id, '`n3xctl key list` shows all keys');
+  if (key === undefined) return notFound('key', id);
   revokeKey(tx, key, 'revoked');
   return done();
 }

@@ -35,7 +35,7 @@ export function applyPolicySet(tx: Transaction, { name, text, language }: UserCo
 
 export function applyPolicyDelete(tx: Transaction, { name }: UserCommand<'policyDelete'>): Verdict {
   const policy = tx.state.table('policy').get(name);
-  if (policy === undefined) return notFound('policy', name, '`n3xctl policy list` shows all policies');
+  if (policy === undefined) return notFound('policy', name);
   tx.delete(policy);
   accessChanged(tx);
   tx.event({ kind: 'policy', name }, 'Deleted', 'deleted');

@@ -23,7 +23,7 @@ import { draftVm, keepingVolumes } from './vm.ts';
 export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { cluster }: Entry): Verdict {
   const { name, hostId } = command;
   const host = tx.state.host(hostId);
-  if (host === undefined) return notFound('host', String(hostId), '`n3xctl host list` shows those that do');
+  if (host === undefined) return notFound('host', String(hostId));
   const existing = tx.state.vm(name);
   // This is a repeated request: the VM was adopted on this host, and has had no other assignment since.
   if (
@@ -67,7 +67,7 @@ export function applyVmAdopt(tx: Transaction, command: VmCommand<'vmAdopt'>, { c
 export function applyVmRelease(tx: Transaction, command: VmCommand<'vmRelease'>): Verdict {
   const { name, ifModifiedIndex } = command;
   const vm = tx.state.vm(name);
-  if (vm === undefined) return notFound('VM', name, '`n3xctl vm list` shows those that do');
+  if (vm === undefined) return notFound('vm', name);
   if (vm.releasing === true) return unchanged();
   const conflict = vm.deleting ? undefined : staleRequestRefusal('VM', vm, ifModifiedIndex);
   if (conflict !== undefined) return conflict;

@@ -24,7 +24,6 @@ import { peerProblem } from '../mirror/fill-problem.ts';
 import { assign } from '../placement/assign.ts';
 import { misfits } from '../placement/fit.ts';
 import { explainMisfit, remedy } from '../placement/fit-text.ts';
-import { unknownSnapshot } from '../snapshot/find.ts';
 import { requestSnapshot, snapshotProblem } from '../snapshot/request.ts';
 import { partOf, sourceProblem } from '../snapshot/restore.ts';
 import { putWithTargets } from '../snapshot/snapshot.ts';
@@ -199,10 +198,10 @@ function draftClone(
       `both guests would write to ${sharedPlace.fullPath ?? sharedPlace.path}. Give its module a relative path`,
     );
   const snapshot = state.table('snapshot').get(command.snapshot);
-  if (command.snapshot !== undefined && snapshot === undefined) return unknownSnapshot(command.snapshot);
+  if (command.snapshot !== undefined && snapshot === undefined) return notFound('snapshot', command.snapshot);
   const requestedHost = state.hostByName(command.host);
   if (command.host !== undefined && requestedHost === undefined) {
-    return notFound('host', command.host, '`n3xctl host list` shows all hosts');
+    return notFound('host', command.host);
   }
   const data = snapshot === undefined ? currentData(state, source, at.index) : snapshotData(state, source, snapshot);
   if (typeof data === 'string') return refuse(data);

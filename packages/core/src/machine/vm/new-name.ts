@@ -7,8 +7,7 @@ import type { Vm } from '../../model/vm/vm.ts';
 import { projectOf } from '../../model/vm/vm-name.ts';
 import { busyRefusal } from '../activity/busy.ts';
 import type { ClusterState } from '../state/state.ts';
-import { no, type Verdict } from '../verdict.ts';
-import { unknownVm } from './vm.ts';
+import { no, notFound, type Verdict } from '../verdict.ts';
 
 /** The VM after a request, and what the user should know about it. Nothing has changed yet. */
 export interface NamedDraft {
@@ -19,7 +18,7 @@ export interface NamedDraft {
 /** Returns the VM `name`, or a refusal if `to` cannot be its new name or the name of its clone. */
 export function findSourceVm(state: ClusterState, name: string, to: string, request: 'clone' | 'rename'): Vm | Verdict {
   const vm = state.vm(name);
-  if (vm === undefined) return unknownVm(name);
+  if (vm === undefined) return notFound('vm', name);
   // Other activities end, so the caller names them after the problems that last.
   const deleted = vm.deleting ? busyRefusal(state, vm, request) : undefined;
   if (deleted !== undefined) return deleted;

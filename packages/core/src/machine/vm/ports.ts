@@ -1,7 +1,7 @@
 /** Replaces host ports that the cluster chose but that other programs on the VM's host already use. */
 
 import type { Transaction } from '../state/transaction.ts';
-import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, notMember, unchanged, type Verdict } from '../verdict.ts';
 import { replaceUsedPorts } from './allocation.ts';
 import type { VmCommand } from './commands.ts';
 
@@ -13,7 +13,7 @@ import type { VmCommand } from './commands.ts';
 export function applyVmPortsInUse(tx: Transaction, command: VmCommand<'vmPortsInUse'>): Verdict {
   const { hostId, name, uid, epoch } = command;
   const host = tx.state.host(hostId);
-  if (host === undefined) return notFound('host', String(hostId), 'it is no member');
+  if (host === undefined) return notMember(hostId);
   const vm = tx.state.vm(name);
   if (vm?.uid !== uid || vm.assignment?.hostId !== hostId || vm.assignment.epoch !== epoch) return unchanged();
   if (vm.deleting || vm.moving !== undefined || vm.power !== 'running' || vm.status.pid !== undefined)

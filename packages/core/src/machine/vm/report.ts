@@ -27,7 +27,7 @@ import { builtOverQuotaText, growthExcesses } from '../project/quota.ts';
 import { memberFailed } from '../set/set.ts';
 import { same } from '../state/difference.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notMember, unchanged, type Verdict } from '../verdict.ts';
 import { declareNewPlaces, growDeclared } from '../volume/declared.ts';
 import { forgetDetached, updateMountPoints } from '../volume/renamed.ts';
 import { markVmDeleted, withoutOldDiskCount } from '../volume/volumes.ts';
@@ -259,7 +259,7 @@ function enforceQuota(tx: Transaction, vm: Vm, next: Vm): Vm {
 /** Applies `vmReport`: a host's reports about several of its VMs. */
 export function applyVmReport(tx: Transaction, command: VmCommand<'vmReport'>): Verdict {
   const { hostId } = command;
-  if (tx.state.host(hostId) === undefined) return notFound('host', String(hostId), 'it is no member');
+  if (tx.state.host(hostId) === undefined) return notMember(hostId);
   let changed = false;
   for (const report of command.reports) {
     if (!applyReport(tx, hostId, report)) continue;

@@ -40,7 +40,7 @@ import { same } from '../state/difference.ts';
 import { withoutVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { agentRefusal } from './agent-refusal.ts';
 import type { VmCommand, VmReport } from './commands.ts';
 import { cpuRefusal } from './cpu-refusal.ts';
@@ -51,7 +51,7 @@ import { lastReady, type NextBuild, withSpec, withSurvivingFields } from './revi
 import { ACCESS_KEPT_SINCE, accessMisfit, keptAccessText, rollbackChoices } from './rollback.ts';
 import { causesText, changedFields, needsBuild } from './spec-changes.ts';
 import { mayBeRunning, type Split, splitUpdate, type UpdateRequest, withPending } from './split-update.ts';
-import { setPower, specRefusal, unknownVm } from './vm.ts';
+import { setPower, specRefusal } from './vm.ts';
 import { agentOf } from './vouching.ts';
 
 function refused(vm: Vm, message: string): Verdict {
@@ -212,7 +212,7 @@ function findTarget(
   command: { name: string; ifModifiedIndex?: number | undefined; ifGeneration?: number | undefined },
 ): { vm: Vm } | { refusal: Verdict } {
   const vm = tx.state.vm(command.name);
-  if (vm === undefined) return { refusal: unknownVm(command.name) };
+  if (vm === undefined) return { refusal: notFound('vm', command.name) };
   const { ifModifiedIndex, ifGeneration } = command;
   const conflict = staleRequestRefusal('VM', vm, ifModifiedIndex);
   if (conflict !== undefined) return { refusal: conflict };

@@ -26,7 +26,6 @@ import { bridgedInterfaceRefusal } from '../network/bridged.ts';
 import { clusterPortRefusal, holderOf } from '../network/cluster-ports.ts';
 import { startRefusal } from '../placement/start-room.ts';
 import { findProject } from '../project/find.ts';
-import { unknownProject } from '../project/project.ts';
 import { quotaRefusal } from '../project/quota.ts';
 import { missingSecretRefusal } from '../secret/uses.ts';
 import { startOrderRefusal } from '../start-order/changes.ts';
@@ -82,11 +81,6 @@ function beingDeleted(vm: Vm): Verdict {
     name: vm.name,
     deleting: true,
   });
-}
-
-/** The error for a VM that does not exist. */
-export function unknownVm(name: string): Verdict {
-  return notFound('VM', name, '`n3xctl vm list` shows those that do');
 }
 
 /** Why the machine or the disks of a spec cannot work. */
@@ -179,7 +173,7 @@ export function draftVm(
   const runsAlready = command.isAdopted ? undefined : unmanagedNameProblem(state, name);
   if (runsAlready !== undefined) return { type: 'refused', verdict: no(ERROR_CODES.conflict, runsAlready, { name }) };
   const project = projectOf(name);
-  if (findProject(state, project) === undefined) return { type: 'refused', verdict: unknownProject(project) };
+  if (findProject(state, project) === undefined) return { type: 'refused', verdict: notFound('project', project) };
   const images = specImages(spec).filter(({ volume }) => volume === undefined || !command.isRestored);
   // Skips some checks for these: a restore must bring the data back on any hardware, and a set has checked its
   // template.
@@ -263,7 +257,7 @@ function findTarget(
   command: { name: string; ifModifiedIndex?: number | undefined },
 ): { vm: Vm } | { refusal: Verdict } {
   const vm = tx.state.vm(command.name);
-  if (vm === undefined) return { refusal: unknownVm(command.name) };
+  if (vm === undefined) return { refusal: notFound('vm', command.name) };
   const refusal = staleRequestRefusal('VM', vm, command.ifModifiedIndex);
   return refusal === undefined ? { vm } : { refusal };
 }

@@ -37,10 +37,10 @@ import { differences, shown } from '../state/difference.ts';
 import { withoutVms } from '../state/occupancy.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { withHome } from '../vm/data-places.ts';
 import { withSpec } from '../vm/revisions.ts';
-import { bootRefusal, unknownVm } from '../vm/vm.ts';
+import { bootRefusal } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
 import { declarationOf, fileSystemOf } from './declared.ts';
 import { liveRunner, startingRefusal, withProcessKept } from './live.ts';
@@ -191,7 +191,7 @@ function hostMismatchRefusal(state: ClusterState, vm: Vm, { uid, place }: Stored
 /** The VM that a command changes, or the reason why it cannot. */
 function findTarget(tx: Transaction, name: string, ifModifiedIndex: number | undefined): Draft {
   const vm = tx.state.vm(name);
-  if (vm === undefined) return { refusal: unknownVm(name) };
+  if (vm === undefined) return { refusal: notFound('vm', name) };
   const conflict = staleRequestRefusal('VM', vm, ifModifiedIndex);
   return conflict === undefined ? { vm } : { refusal: conflict };
 }

@@ -33,8 +33,8 @@ import { oldLineAt, type Replacement, storeReplaced } from '../snapshot/restore.
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { isConfined } from '../user/guarded.ts';
-import { done, no, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
-import { bootRefusal, unknownVm } from '../vm/vm.ts';
+import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
+import { bootRefusal } from '../vm/vm.ts';
 import { withVolumeList } from './attach.ts';
 import type { VolumeCommand } from './commands.ts';
 import { notStoppedRefusal } from './quiet.ts';
@@ -315,7 +315,7 @@ function mayRunRefusal(
 export function applyVmResolveVolumes(tx: Transaction, command: VolumeCommand<'vmResolveVolumes'>): Verdict {
   const { name } = command;
   const before = tx.state.vm(name);
-  if (before === undefined) return unknownVm(name);
+  if (before === undefined) return notFound('vm', name);
   const { foundVolumes, ...vm } = before;
   if (foundVolumes === undefined) return unchanged();
   const host = tx.state.hostByName(foundVolumes.host);

@@ -10,7 +10,7 @@ import { hostNameOf } from '../about.ts';
 import { moveMirrored } from '../mirror/take-over.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, notMember, unchanged, type Verdict } from '../verdict.ts';
 import type { VolumeCommand } from './commands.ts';
 import { cancelPoolMove } from './pool-move.ts';
 import { roomProblem, snapshotCopiesMib, volatileProblem } from './room.ts';
@@ -65,7 +65,7 @@ export function applyVolumeMove(tx: Transaction, command: VolumeCommand<'volumeM
   if ('refusal' in found) return found.refusal;
   const { volume, source } = found;
   const target = tx.state.hostByName(command.host);
-  if (target === undefined) return notFound('host', command.host, '`n3xctl host list` shows those that do');
+  if (target === undefined) return notFound('host', command.host);
   const refuse = (why: string): Verdict =>
     no(ERROR_CODES.refused, `volume ${uid} cannot be moved to ${target.name}: ${why}`, { uid, host: target.name });
   if (volume.moving !== undefined) {
@@ -147,7 +147,7 @@ export function applyVolumeMoveCopied(tx: Transaction, command: VolumeCommand<'v
   if (found === undefined) return unchanged();
   const { volume, move } = found;
   const target = tx.state.host(command.hostId);
-  if (target === undefined) return notFound('host', String(command.hostId), 'it is no member');
+  if (target === undefined) return notMember(command.hostId);
   const cancelMove = (why: string): Verdict => {
     failMove(tx, volume, move, why);
     return done();

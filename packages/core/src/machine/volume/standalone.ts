@@ -8,7 +8,6 @@ import { poolEngine } from '../../model/mirror/mirror.ts';
 import { localName, projectOf } from '../../model/vm/vm-name.ts';
 import { DEFAULT_POOL, type StoredVolume, volumeUid } from '../../model/volume/volume.ts';
 import { findProject } from '../project/find.ts';
-import { unknownProject } from '../project/project.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -35,7 +34,7 @@ export function applyVolumeCreateDetached(tx: Transaction, command: VolumeComman
   const project = projectOf(command.name);
   const name = localName(command.name);
   const refusalPrefix = `volume ${name} cannot be created`;
-  if (findProject(state, project) === undefined) return unknownProject(project);
+  if (findProject(state, project) === undefined) return notFound('project', project);
   for (const other of state.table('volume').all()) {
     if (other.name !== name || other.deleting === true || projectOf(other.formerVm) !== project) continue;
     const { uid, place, standalone } = other;
@@ -48,7 +47,7 @@ export function applyVolumeCreateDetached(tx: Transaction, command: VolumeComman
   const hosts = [...state.hosts()]
     .filter((one) => (command.host ?? one.name) === one.name)
     .sort((a, b) => (freeMib(state, b, pool) ?? 0) - (freeMib(state, a, pool) ?? 0) || a.id - b.id);
-  if (hosts.length === 0) return notFound('host', command.host ?? '', '`n3xctl host list` shows all hosts');
+  if (hosts.length === 0) return notFound('host', command.host ?? '');
   const host = hosts.find((one) => hostProblem(state, one, pool, sizeMib) === undefined);
   if (host === undefined) {
     const why = hosts.slice(0, 3).map((one) => `${one.name} ${hostProblem(state, one, pool, sizeMib)}`);

@@ -27,9 +27,8 @@ import { busyProblem } from '../activity/busy.ts';
 import { inForce } from '../in-force.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { withHome } from '../vm/data-places.ts';
-import { unknownVm } from '../vm/vm.ts';
 import type { VolumeCommand } from './commands.ts';
 import { type Drafting, declaredProblem, draftDeclared, minShareMib, type SizedPlace } from './declared.ts';
 import { detachOrDelete, withVolumes } from './volumes.ts';
@@ -161,7 +160,7 @@ function changeUse(tx: Transaction, vm: Vm, { places, use }: VolumeCommand<'vmAd
 export function applyVmAdoptVolumes(tx: Transaction, command: VolumeCommand<'vmAdoptVolumes'>): Verdict {
   const { name, use, own } = command;
   const vm = tx.state.vm(name);
-  if (vm === undefined) return unknownVm(name);
+  if (vm === undefined) return notFound('vm', name);
   if (vm.volumeTransfer?.type === 'adopt') return unchanged({ transfer: vm.volumeTransfer.index });
   if (own !== undefined) return adoptOwnPlaces(tx, vm, own) ?? unchanged();
   const refuse = (why: string) => no(ERROR_CODES.refused, adoptionRefusalText(name, why), { name });

@@ -30,5 +30,5 @@ export function ownerOf({ volume, vm }: NonNullable<ReturnType<typeof volumeOf>>
 
 /** The answer for a volume that does not exist. */
 export function unknownVolume(uid: string): Verdict {
-  return notFound('volume', uid, '`n3xctl volume list` shows those that do');
+  return notFound('volume', uid);
 }

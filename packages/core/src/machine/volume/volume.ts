@@ -17,7 +17,7 @@ import { imageRefusal } from '../image/uses.ts';
 import { dataQuotaRefusal } from '../project/quota.ts';
 import { rescueSnapshots } from '../snapshot/hand-over.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
+import { done, no, notFound, notMember, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { withHome } from '../vm/data-places.ts';
 import type { VolumeCommand } from './commands.ts';
 import { foundInUseProblem } from './differing.ts';
@@ -94,7 +94,7 @@ function applyReport(tx: Transaction, host: Host, report: VolumeCommand<'volumeR
 /** Applies `volumeReport`: a host's report on the epochs and the disk usage of its volumes. */
 export function applyVolumeReport(tx: Transaction, command: VolumeCommand<'volumeReport'>): Verdict {
   const host = tx.state.host(command.hostId);
-  if (host === undefined) return notFound('host', String(command.hostId), 'it is no member');
+  if (host === undefined) return notMember(command.hostId);
   let changed = false;
   for (const report of command.reports) changed = applyReport(tx, host, report) || changed;
   return changed ? done() : unchanged();
@@ -103,7 +103,7 @@ export function applyVolumeReport(tx: Transaction, command: VolumeCommand<'volum
 /** `vmDataFound`. The VM's data on that host counts as available again. */
 export function applyVmDataFound(tx: Transaction, { hostId, name, uid }: VolumeCommand<'vmDataFound'>): Verdict {
   const host = tx.state.host(hostId);
-  if (host === undefined) return notFound('host', String(hostId), 'it is no member');
+  if (host === undefined) return notMember(hostId);
   const vm = tx.state.vm(name);
   if (vm?.uid !== uid || !isBackHome(tx.state, vm, host)) return unchanged();
   tx.put({ ...vm, home: { hostId, host: host.name } });
@@ -200,7 +200,7 @@ function recreateRefusal(tx: Transaction, vm: Vm, names: ReadonlySet<string>): V
  */
 export function applyVolumeRecreate(tx: Transaction, command: VolumeCommand<'volumeRecreate'>): Verdict {
   const vm = tx.state.vm(command.name);
-  if (vm === undefined) return notFound('VM', command.name, '`n3xctl vm list` shows those that do');
+  if (vm === undefined) return notFound('vm', command.name);
   const conflict = staleRequestRefusal('VM', vm, command.ifModifiedIndex);
   if (conflict !== undefined) return conflict;
   const names = new Set(command.volumes ?? []);
