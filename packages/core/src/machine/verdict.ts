@@ -49,3 +49,8 @@ export function notFound(kind: SubjectKind, name: string, hint?: string): Verdic
 export function notMember(hostId: number | undefined): Verdict {
   return notFound('host', String(hostId), 'it is no member');
 }
+
+/** `owner`, such as `the cluster`, may have no more of these things. */
+export function limitReached(owner: string, maximum: number, things: string, details?: { name: string }): Verdict {
+  return no(ERROR_CODES.refused, `${owner} has ${maximum} ${things}, which is its limit: delete one first`, details);
+}

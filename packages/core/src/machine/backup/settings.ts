@@ -13,7 +13,7 @@ import { differences, same } from '../state/difference.ts';
 import { changesText, settingNames } from '../state/setting-words.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, limitReached, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { needlessSnapshots } from './bases.ts';
 import type { BackupCommand } from './commands.ts';
 import { recordFound } from './found.ts';
@@ -62,9 +62,7 @@ export function applyTargetAdd(tx: Transaction, { name, settings, draft }: Backu
   const targets = tx.state.table('backuptarget');
   const known = targets.get(name);
   if (known !== undefined) return alreadyExists(tx.state, 'target', name, known.settings, settings);
-  if (targets.size >= TARGETS_MAX) {
-    return no(ERROR_CODES.refused, `a cluster has at most ${TARGETS_MAX} backup targets: remove one first`);
-  }
+  if (targets.size >= TARGETS_MAX) return limitReached('the cluster', TARGETS_MAX, 'backup targets');
   const sameRepository = [...targets.all()].find((one) => one.settings.repository === settings.repository);
   if (sameRepository !== undefined)
     return no(ERROR_CODES.conflict, `backup target ${sameRepository.name} has this repository: use that`);
@@ -178,9 +176,8 @@ export function applyScheduleAdd(tx: Transaction, { name, settings }: BackupComm
   const schedules = tx.state.table('backupschedule');
   const known = schedules.get(name);
   if (known !== undefined) return alreadyExists(tx.state, 'schedule', name, known.settings, settings);
-  if ([...schedules.all()].filter((one) => projectOf(one.name) === project).length >= SCHEDULES_MAX) {
-    return no(ERROR_CODES.refused, `a project has at most ${SCHEDULES_MAX} backup schedules: remove one first`);
-  }
+  if ([...schedules.all()].filter((one) => projectOf(one.name) === project).length >= SCHEDULES_MAX)
+    return limitReached(`project ${project}`, SCHEDULES_MAX, 'backup schedules');
   const refusal = copyRefusal(tx, settings);
   if (refusal !== undefined) return refusal;
   putSchedule(tx, {

@@ -14,7 +14,7 @@ import {
 import { kind } from '../kind.ts';
 import { same } from '../state/difference.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, limitReached, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { CHANNEL_COMMANDS, type ChannelCommand } from './commands.ts';
 
 function applyCreate(tx: Transaction, { name, settings }: ChannelCommand<'channelCreate'>): Verdict {
@@ -25,9 +25,7 @@ function applyCreate(tx: Transaction, { name, settings }: ChannelCommand<'channe
     const message = `channel ${name} exists with other settings: run \`n3xctl notify delete ${name}\` first`;
     return no(ERROR_CODES.conflict, message, { name });
   }
-  if (channels.size >= CHANNELS_MAX) {
-    return no(ERROR_CODES.refused, `a cluster has at most ${CHANNELS_MAX} channels: delete one first`);
-  }
+  if (channels.size >= CHANNELS_MAX) return limitReached('the cluster', CHANNELS_MAX, 'channels');
   const creation = { createdAtMs: tx.atMs, createdIndex: tx.index, modifiedIndex: tx.index };
   // `open` lists the warnings that have begun and not ended. `dropped` counts the notices that a full queue has lost.
   tx.put<Channel>({ kind: 'channel', name, settings, open: [], queue: [], dropped: 0, ...creation });

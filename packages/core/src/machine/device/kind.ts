@@ -12,7 +12,7 @@ import { findProject } from '../project/find.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, limitReached, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { notStoppedRefusal } from '../volume/quiet.ts';
 import { DEVICE_COMMANDS, type DeviceCommand } from './commands.ts';
 import { deviceSets, deviceUsers } from './uses.ts';
@@ -62,7 +62,7 @@ function refusalOf(state: ClusterState, next: Settings): Verdict | undefined {
   const unknown = projects.find((one) => findProject(state, one) === undefined);
   if (unknown !== undefined) return notFound('project', unknown);
   if (before === undefined && state.table('device').size >= DEVICES_MAX)
-    return refuse(`a cluster has at most ${DEVICES_MAX} devices: delete one first`);
+    return limitReached('the cluster', DEVICES_MAX, 'devices', { name });
   if (Math.max(mappings.length, projects.length) > DEVICE_HOSTS_MAX)
     return refuse(`a device has at most ${DEVICE_HOSTS_MAX} hosts, and as many projects`);
   const type = deviceType(before ?? next);

@@ -21,7 +21,7 @@ import { inOrder } from '../state/in-order.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { escalationRefusal } from '../user/grants.ts';
 import { applyKeyCreate, machineKey, revokeKey } from '../user/key.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, limitReached, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { changed } from './change.ts';
 import type { FollowCommand } from './commands.ts';
 import { abortRollout, aboutFollow, endReplaced } from './endings.ts';
@@ -92,8 +92,7 @@ export function applyFollowCreate(tx: Transaction, command: FollowCommand<'follo
     const message = `follow ${name} exists with other settings: change them with \`n3xctl follow set ${name}\``;
     return no(ERROR_CODES.conflict, message, { name });
   }
-  if (follows.size >= FOLLOWS_MAX)
-    return no(ERROR_CODES.refused, `a cluster has at most ${FOLLOWS_MAX} follows: delete one first`);
+  if (follows.size >= FOLLOWS_MAX) return limitReached('the cluster', FOLLOWS_MAX, 'follows');
   const key =
     lockRefusal(settings) ?? (command.key === undefined ? createOwnKey(tx, command) : existingKey(tx, command.key));
   if ('ok' in key) return key;

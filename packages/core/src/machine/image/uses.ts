@@ -7,7 +7,7 @@ import { type ImageUse, neededImages } from '../../model/image/image-uses.ts';
 import { formatSizeMib } from '../../model/quantity.ts';
 import { projectOf, vmNameSchema } from '../../model/vm/vm-name.ts';
 import type { ClusterState } from '../state/state.ts';
-import { no, notFound, type Verdict } from '../verdict.ts';
+import { limitReached, no, notFound, type Verdict } from '../verdict.ts';
 
 const MIB = 1_048_576;
 
@@ -77,7 +77,7 @@ export function mismatchOf({ name, content, system }: Image, { volume }: ImageUs
 /** Why a project cannot have one more image. */
 export function countRefusal(state: ClusterState, project: string): Verdict | undefined {
   if (imagesIn(state, project).length < IMAGES_MAX) return undefined;
-  return no(ERROR_CODES.refused, `a project has at most ${IMAGES_MAX} images: delete one of ${project} first`);
+  return limitReached(`project ${project}`, IMAGES_MAX, 'images');
 }
 
 /** Whether using `ref` adds an image from the catalogue: the project lacks that image, or its download has failed. */

@@ -13,7 +13,7 @@ import { listed } from '../rollout/guard.ts';
 import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, unchanged, type Verdict } from '../verdict.ts';
+import { done, limitReached, no, unchanged, type Verdict } from '../verdict.ts';
 import type { NetworkCommand } from './commands.ts';
 
 /** Refuses the name of a profile that does not exist. Undefined if it exists, or if no name is given. */
@@ -36,8 +36,7 @@ export function applyLinkProfileCreate(
     const message = `link profile ${name} exists with other values: delete it first, or choose another name`;
     return same(existing.links, links) ? unchanged() : no(ERROR_CODES.conflict, message, { name });
   }
-  if (linkProfiles.length >= PROFILES_MAX)
-    return no(ERROR_CODES.refused, `a cluster has at most ${PROFILES_MAX} link profiles: delete one first`);
+  if (linkProfiles.length >= PROFILES_MAX) return limitReached('the cluster', PROFILES_MAX, 'link profiles');
   // Hosts recognise a profile's traffic queues by its number. Avoid reusing the lowest free number: a host that was
   // unreachable may still have the queues of a deleted profile.
   let number = tx.index % PROFILE_NUMBERS;

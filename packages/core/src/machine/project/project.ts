@@ -23,7 +23,7 @@ import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { accessChanged, dropGrantsIn } from '../user/grants.ts';
-import { done, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
+import { done, limitReached, no, notFound, staleRequestRefusal, unchanged, type Verdict } from '../verdict.ts';
 import { approvedAfter, approvedText } from './approved.ts';
 import type { ProjectCommand } from './commands.ts';
 import { findProject } from './find.ts';
@@ -141,11 +141,8 @@ export function applyProjectCreate(tx: Transaction, command: ProjectCommand<'pro
     const message = `project ${name} exists with other settings (${settingsText(existing)}): change them with \`n3xctl project set ${name}\``;
     return no(ERROR_CODES.conflict, message, { name });
   }
-  if ([...tx.state.table('project').all()].length >= PROJECTS_MAX) {
-    return no(ERROR_CODES.refused, `the cluster has ${PROJECTS_MAX} projects, which is its limit: delete one first`, {
-      name,
-    });
-  }
+  if ([...tx.state.table('project').all()].length >= PROJECTS_MAX)
+    return limitReached('the cluster', PROJECTS_MAX, 'projects', { name });
   const refusal = quotaChangeRefusal(tx.state, name, {}, quotas);
   if (refusal !== undefined) return refusal;
   const project: Project = {

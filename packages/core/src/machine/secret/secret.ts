@@ -15,7 +15,7 @@ import { same } from '../state/difference.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { accessChanged } from '../user/grants.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, limitReached, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import { targetsUsing } from './cluster-uses.ts';
 import type { SecretCommand } from './commands.ts';
 import { isLocked, rewrapped } from './readers.ts';
@@ -29,11 +29,9 @@ function changedMeanwhile(name: string): Verdict {
 function creationRefusal(state: ClusterState, name: string): Verdict | undefined {
   const project = projectOf(name);
   if (findProject(state, project) === undefined) return notFound('project', project);
-  const limitRefusal = (what: string, maximum: number): Verdict =>
-    no(ERROR_CODES.refused, `${what} has ${maximum} secrets, which is its limit: delete one first`, { name });
-  if (state.table('secret').size >= SECRETS_MAX) return limitRefusal('the cluster', SECRETS_MAX);
+  if (state.table('secret').size >= SECRETS_MAX) return limitReached('the cluster', SECRETS_MAX, 'secrets', { name });
   const isFull = secretsIn(state, project).length >= PROJECT_SECRETS_MAX;
-  return isFull ? limitRefusal(`project ${project}`, PROJECT_SECRETS_MAX) : undefined;
+  return isFull ? limitReached(`project ${project}`, PROJECT_SECRETS_MAX, 'secrets', { name }) : undefined;
 }
 
 /**

@@ -2,7 +2,7 @@
 import { ERROR_CODES } from '../../base/errors.ts';
 import { POLICIES_MAX, type Policy } from '../../model/user/user.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, limitReached, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { UserCommand } from './commands.ts';
 import { accessChanged } from './grants.ts';
 
@@ -23,9 +23,8 @@ export function applyPolicySet(tx: Transaction, { name, text, language }: UserCo
     const message = `policy ${name} was validated with a newer Cedar than some hosts have: install this n3x version on ${hosts.join(', ')} first`;
     return no(ERROR_CODES.version, message, { hosts });
   }
-  if (existing === undefined && policies.size >= POLICIES_MAX) {
-    return no(ERROR_CODES.refused, `the cluster has ${POLICIES_MAX} policies, which is its limit: delete one first`);
-  }
+  if (existing === undefined && policies.size >= POLICIES_MAX)
+    return limitReached('the cluster', POLICIES_MAX, 'policies');
   const createdAtMs = existing?.createdAtMs ?? tx.atMs;
   tx.put<Policy>({ kind: 'policy', name, text, language, createdAtMs, modifiedIndex: tx.index });
   accessChanged(tx);

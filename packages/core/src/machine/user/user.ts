@@ -3,7 +3,7 @@ import { ERROR_CODES } from '../../base/errors.ts';
 import { covers, type Grant, grantText } from '../../model/user/role.ts';
 import { GRANTS_MAX, keyIdOf, USERS_MAX, type User } from '../../model/user/user.ts';
 import type { Transaction } from '../state/transaction.ts';
-import { done, no, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, limitReached, no, notFound, unchanged, type Verdict } from '../verdict.ts';
 import type { UserCommand } from './commands.ts';
 import { cannotGive, escalationRefusal } from './grants.ts';
 import { addKey, addKeyRefusal } from './key.ts';
@@ -33,7 +33,7 @@ function lastAdminRefusal(tx: Transaction, user: User): Verdict | undefined {
 
 function tooManyUsers({ state }: Transaction): Verdict | undefined {
   if (state.table('user').size < USERS_MAX) return undefined;
-  return no(ERROR_CODES.refused, `the cluster has ${USERS_MAX} users, which is its limit: delete one first`);
+  return limitReached('the cluster', USERS_MAX, 'users');
 }
 
 function tooManyGrants(user: User | undefined, grant: Grant): Verdict | undefined {
