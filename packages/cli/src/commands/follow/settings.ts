@@ -6,7 +6,8 @@ import { decodeLoosely } from '@n3x/core/base/text-file';
 import { followSettingsSchema } from '@n3x/core/model/follow/follow';
 import type { Window } from '@n3x/core/model/follow/window';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
-import { parseSpan, type RolloutRuleFlags, rolloutRules } from '../../sdk/requests/rollout-request.ts';
+import { parseSeconds } from '../../sdk/requests/duration.ts';
+import { type RolloutRuleFlags, rolloutRules } from '../../sdk/requests/rollout-request.ts';
 import { localZone } from '../../sdk/requests/schedule-request.ts';
 import { readSmallFile } from '../../sdk/requests/small-file.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
@@ -31,7 +32,6 @@ type Changes = RouteBodyInput<'setFollow'>;
 
 /** The value that turns a setting off. */
 const NONE = 'none';
-const DAY_SECONDS = 86_400;
 
 /**
  * Reads the file of `--signers`. It refuses a private key, which must never be sent to the cluster. The cluster
@@ -100,9 +100,9 @@ export function followChanges(flags: FollowFlags, terminal: Terminal, before?: W
     ...(window !== undefined && { window }),
     ...(signers !== undefined && { signers: signers === NONE ? null : readSigners(signers, terminal) }),
     ...(key !== undefined && { key }),
-    ...(interval !== undefined && { intervalSeconds: parseSpan('--interval', interval, [1, DAY_SECONDS], '1s to 1d') }),
+    ...(interval !== undefined && { intervalSeconds: parseSeconds('--interval', interval, ['1s', '1d']) }),
     ...(stepTimeout !== undefined && {
-      stepSeconds: parseSpan('--step-timeout', stepTimeout, [10, DAY_SECONDS], '10s to 1d'),
+      stepSeconds: parseSeconds('--step-timeout', stepTimeout, ['10s', '1d']),
     }),
     ...(flags.rollback !== undefined && { rollback: rollbackOf(flags.rollback) }),
     ...(take !== undefined && { take }),

@@ -45,10 +45,9 @@ function waitForShape(context: Context, name: string, index: number): Promise<st
 export async function shape(context: Context, [name = '', word]: readonly string[], flags: ShapeFlags): Promise<void> {
   context.refuseStale();
   const profile = shapeOf(word);
-  const seconds = parseSeconds('--for', flags.for ?? '10m');
+  const seconds = parseSeconds('--for', flags.for ?? '10m', ['5s', '24h']);
   if (profile === null && flags.for !== undefined)
     throw new UsageError('"default" ends the shaping now: leave out --for');
-  if (seconds < 5 || seconds > 86_400) throw new UsageError(`--for: "${flags.for}" is out of range: 5s to 24h`);
   const span = formatSpan(seconds * 1000);
   const send = (acceptFreeze: boolean) =>
     context.call('shapeHost', { params: { name }, body: { shape: profile, seconds, acceptFreeze } });

@@ -3,14 +3,10 @@ import type { TokenView } from '@n3x/core/api/schemas';
 import type { HostRole } from '@n3x/core/model/host/host';
 import type { Context } from '../../invocation/context.ts';
 import { type Column, renderTable } from '../../output/table.ts';
-import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { parseSeconds } from '../../sdk/requests/duration.ts';
 import { formatAge, formatSpan, formatTime } from '../../sdk/texts/age.ts';
 import type { Paint } from '../../terminal/terminal.ts';
 import { showList } from '../../verbs/listing.ts';
-
-/** Shortest and longest life of a token, in seconds. */
-const TTL_SECONDS = [10, 604_800] as const;
 
 /** `token create`. Standard output holds nothing but the token, so that it can be piped on. */
 export async function create(
@@ -19,10 +15,7 @@ export async function create(
   options: { readonly role?: HostRole; readonly ttl: string },
 ): Promise<void> {
   context.refuseStale();
-  const ttlSeconds = parseSeconds('--ttl', options.ttl);
-  if (ttlSeconds < TTL_SECONDS[0] || ttlSeconds > TTL_SECONDS[1]) {
-    throw new UsageError(`--ttl: "${options.ttl}" is out of range: 10s to 7d`);
-  }
+  const ttlSeconds = parseSeconds('--ttl', options.ttl, ['10s', '7d']);
   const body = { ttlSeconds, ...(options.role === undefined ? {} : { role: options.role }) };
   const answer = await context.call('createToken', { body });
   await context.show(answer, { names: [answer.token], text: () => `${answer.token}\n` });

@@ -30,8 +30,6 @@ interface Flags {
 /** The number of runs, the time limit, and the link profiles that the simulation assumes for hosts. */
 type SimulationOptions = Pick<WhatifRequest, 'runs' | 'timeMs' | 'shapes'>;
 
-const TIME_MAX_MS = 3_600_000;
-
 function parseHostProfile(text: string): ShapedHost {
   const [host = '', profile = '', ...rest] = text.split('=');
   if (rest.length === 0 && [host, profile].every((name) => nameSchema.safeParse(name).success))
@@ -40,8 +38,7 @@ function parseHostProfile(text: string): ShapedHost {
 }
 
 function parseSimulationOptions(runs = '50', time = '10s', shape?: readonly string[]): SimulationOptions {
-  const timeMs = parseDuration('--time', time);
-  if (timeMs <= 0 || timeMs > TIME_MAX_MS) throw new UsageError(`--time: "${time}" is out of range: 1ms to 1h`);
+  const timeMs = parseDuration('--time', time, ['1ms', '1h']);
   return {
     runs: parseWholeNumber('--runs', runs, 1, RUNS_MAX),
     timeMs,

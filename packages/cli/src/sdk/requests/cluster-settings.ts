@@ -7,8 +7,6 @@ import { parseDuration, parseSeconds } from './duration.ts';
 
 /** The allowed numbers of voters. */
 const VOTERS = ['1', '3', '5', '7'] as const;
-/** Shortest and longest silence after which a voter is replaced, in seconds. */
-const REPLACE_AFTER_SECONDS = [5, 604_800] as const;
 
 /** A change of a cluster's settings, as the API takes it. */
 export interface ClusterSettingsChange {
@@ -34,24 +32,11 @@ function parseVoters(text: string): 1 | 3 | 5 | 7 {
   return Number(text) as 1 | 3 | 5 | 7;
 }
 
-function parseReplaceAfter(text: string): number {
-  const seconds = parseSeconds('replace-after', text);
-  const [min, max] = REPLACE_AFTER_SECONDS;
-  if (seconds < min || seconds > max) throw new UsageError(`replace-after: "${text}" is out of range: 5s to 7d`);
-  return seconds;
-}
-
 function parseOvercommit(text: string): number {
   const factor = /^\d+(\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
   if (!(factor >= 0.1 && factor <= 100))
     throw new UsageError(`overcommit.vcpu: "${text}" is not a number from 0.1 to 100`);
   return factor;
-}
-
-function parseLeaseTtl(text: string): number {
-  const seconds = parseSeconds('lease-ttl', text);
-  if (seconds < 2 || seconds > 60) throw new UsageError(`lease-ttl: "${text}" is out of range: 2s to 60s`);
-  return seconds;
 }
 
 /** Parses a wait of up to one hour into seconds. 0 means no wait. */
@@ -68,12 +53,6 @@ function parseClockError(text: string): number {
   return percent;
 }
 
-function parseFenceMargin(text: string): number {
-  const ms = parseDuration('fence-margin', text);
-  if (ms < 100 || ms > 10_000) throw new UsageError(`fence-margin: "${text}" is out of range: 100ms to 10s`);
-  return ms;
-}
-
 /**
  * Parses an address, or `none` as the empty string. A prefix length such as `/24` is dropped, because the hosts know it
  * themselves.
@@ -88,17 +67,17 @@ function parseClusterAddress(text: string): string {
 /** The parser of each setting, by its name on the command line. */
 const PARSERS = new Map<string, (text: string) => ClusterSettingsChange>([
   ['voters', (text) => ({ voters: parseVoters(text) })],
-  ['replace-after', (text) => ({ replaceAfterSeconds: parseReplaceAfter(text) })],
+  ['replace-after', (text) => ({ replaceAfterSeconds: parseSeconds('replace-after', text, ['5s', '7d']) })],
   ['strategy', (text) => ({ strategy: parseChoice('strategy', text, STRATEGIES) })],
   ['overcommit.vcpu', (text) => ({ vcpuOvercommit: parseOvercommit(text) })],
   ['reserve-stopped', (text) => ({ reserveStopped: parseChoice('reserve-stopped', text, ['on', 'off']) === 'on' })],
   ['paused', (text) => ({ paused: parseChoice('paused', text, ['on', 'off']) === 'on' })],
-  ['lease-ttl', (text) => ({ leaseTtlSeconds: parseLeaseTtl(text) })],
+  ['lease-ttl', (text) => ({ leaseTtlSeconds: parseSeconds('lease-ttl', text, ['2s', '60s']) })],
   ['restart-lease', (text) => ({ restartLeaseSeconds: parseWait('restart-lease', text) })],
   ['outage-wait', (text) => ({ outageWaitSeconds: parseWait('outage-wait', text) })],
   ['replica-wait', (text) => ({ replicaWaitSeconds: parseWait('replica-wait', text) })],
   ['clock-error', (text) => ({ clockErrorPercent: parseClockError(text) })],
-  ['fence-margin', (text) => ({ fenceMarginMs: parseFenceMargin(text) })],
+  ['fence-margin', (text) => ({ fenceMarginMs: parseDuration('fence-margin', text, ['100ms', '10s']) })],
   ['address', (text) => ({ address: parseClusterAddress(text) })],
 ]);
 

@@ -2,15 +2,20 @@
 import { parseDurationMs } from '@n3x/core/model/duration';
 import { UsageError } from '../errors/usage-error.ts';
 
-const DURATION_MAX_MS = 366 * 86_400_000;
+/** The shortest and the longest allowed duration, as users write them. A refusal shows them so. */
+type Range = readonly [min: string, max: string];
 
-/** Reads a duration into whole ms; a plain number is seconds. Throws `UsageError`; `flag` is named in it. */
-export function parseDuration(flag: string, text: string): number {
+function readMs(flag: string, text: string): number {
   const parsed = parseDurationMs(/^\d+(\.\d+)?$/.test(text) ? `${text}s` : text);
   if (!parsed.ok) throw new UsageError(`${flag}: ${parsed.reason}`);
-  if (parsed.ms < 1 || parsed.ms > DURATION_MAX_MS)
-    throw new UsageError(`${flag}: "${text}" is out of range: 1ms to 366d`);
   return parsed.ms;
+}
+
+/** Reads a duration into whole ms; a plain number is seconds. Throws `UsageError`; `flag` is named in it. */
+export function parseDuration(flag: string, text: string, [min, max]: Range = ['1ms', '366d']): number {
+  const ms = readMs(flag, text);
+  if (ms >= readMs(flag, min) && ms <= readMs(flag, max)) return ms;
+  throw new UsageError(`${flag}: "${text}" is out of range: ${min} to ${max}`);
 }
 
 /**
@@ -26,10 +31,9 @@ export function parseSince(flag: string, text: string, nowMs: number): number {
 }
 
 /** Reads a span that the API counts in whole seconds. Throws `UsageError`. */
-export function parseSeconds(flag: string, text: string): number {
-  const ms = parseDuration(flag, text);
-  if (ms % 1000 !== 0) throw new UsageError(`${flag}: "${text}" is not a whole number of seconds`);
-  return ms / 1000;
+export function parseSeconds(flag: string, text: string, range?: Range): number {
+  if (readMs(flag, text) % 1000 !== 0) throw new UsageError(`${flag}: "${text}" is not a whole number of seconds`);
+  return parseDuration(flag, text, range) / 1000;
 }
 
 /** Reads the `--ttl` of a key into seconds. It needs a unit, because a plain 90 would mean days to most people. */

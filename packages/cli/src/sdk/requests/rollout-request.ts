@@ -46,8 +46,6 @@ export interface RolloutFlags extends RolloutRuleFlags {
 const HOSTS_MAX = 1024;
 /** Maximum number of slots of a lock, as the API has it. */
 const LOCK_SLOTS_MAX = 128;
-const WEEK_SECONDS = 604_800;
-const DAY_SECONDS = 86_400;
 
 /** How a health check of a host is written. */
 const CHECK_FORMS = 'unit:NAME, http://HOST[:PORT]/PATH, command:PROGRAM [ARGUMENT...]';
@@ -57,18 +55,6 @@ function parseCountOrPercent(flag: string, text: string): number | string {
   if (/^(?:[1-9]\d?|100)%$/.test(text)) return text;
   if (/^[1-9]\d{0,3}$/.test(text) && Number(text) <= HOSTS_MAX) return Number(text);
   throw new UsageError(`${flag}: "${text}" is not a number of hosts from 1 to ${HOSTS_MAX}, or a share like 25%`);
-}
-
-/** Reads whole seconds within a range. Throws `UsageError`. */
-export function parseSpan(
-  flag: string,
-  text: string,
-  [min, max]: readonly [number, number],
-  rangeText: string,
-): number {
-  const seconds = /^0[a-z]*$/.test(text) ? 0 : parseSeconds(flag, text);
-  if (seconds >= min && seconds <= max) return seconds;
-  throw new UsageError(`${flag}: "${text}" is out of range: ${rangeText}`);
 }
 
 /** Reads a health check of a host. Throws `UsageError`. */
@@ -134,12 +120,12 @@ export function rolloutRules(flags: RolloutRuleFlags): FollowSettings['rollout']
     ...(maxUnavailable === undefined
       ? {}
       : { maxUnavailable: parseCountOrPercent('--max-unavailable', maxUnavailable) }),
-    ...(soak === undefined ? {} : { soakSeconds: parseSpan('--soak', soak, [0, WEEK_SECONDS], '0s to 7d') }),
+    ...(soak === undefined ? {} : { soakSeconds: parseSeconds('--soak', soak, ['0s', '7d']) }),
     ...(hostTimeout === undefined
       ? {}
-      : { timeoutSeconds: parseSpan('--host-timeout', hostTimeout, [30, DAY_SECONDS], '30s to 1d') }),
+      : { timeoutSeconds: parseSeconds('--host-timeout', hostTimeout, ['30s', '1d']) }),
     ...(health === undefined ? {} : { checks: health.map((text) => parseCheck('--health', text)) }),
-    ...(drain === undefined ? {} : { drainSeconds: parseSpan('--drain', drain, [0, WEEK_SECONDS], '0s to 7d') }),
+    ...(drain === undefined ? {} : { drainSeconds: parseSeconds('--drain', drain, ['0s', '7d']) }),
     ...(offline === undefined ? {} : { offline: parseChoice('--offline', offline, OFFLINE_MODES) }),
     ...(lock === undefined ? {} : { lock }),
     ...(lockSlots === undefined ? {} : { lockSlots: parseWholeNumber('--lock-slots', lockSlots, 1, LOCK_SLOTS_MAX) }),

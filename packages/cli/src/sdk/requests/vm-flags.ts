@@ -34,7 +34,7 @@ import { parseShare } from './share.ts';
 import { parseDiskRate, parseSize } from './volume.ts';
 
 const flag = (usage: string, help: string) => new VmFlag(usage, help);
-const SECONDS = one(parseSeconds);
+const SECONDS = one((name, text) => parseSeconds(name, text));
 const verbatim = (_flag: string, text: string) => text;
 const labelPair = (name: string, text: string) => parsePair(name, text, 'app=web');
 
