@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 import type * as CedarWasm from '@cedar-policy/cedar-wasm/nodejs';
 import { N3xError } from '@n3x/core/base/errors';
 import { Slots } from '../base/slots.ts';
-import { withDeadline } from '../base/waiting.ts';
+import { clientGone, withDeadline } from '../base/waiting.ts';
 
 /** One instance. After a call has thrown, all its later calls fail. */
 export type Cedar = typeof CedarWasm;
@@ -64,7 +64,7 @@ export function validationQueue(program = VALIDATE, limitMs = LIMIT_MS): Validat
     try {
       return await slots.run(() => run(schema, text), signal);
     } catch (cause) {
-      throw signal?.aborted ? new N3xError('N3X_TIMEOUT', 'the client has disconnected', { cause }) : cause;
+      throw signal?.aborted ? clientGone({ cause }) : cause;
     } finally {
       count -= 1;
     }

@@ -9,6 +9,7 @@ import { N3xError } from '@n3x/core/base/errors';
 import type { Authenticator } from '../access/authenticator.ts';
 import type { Caller } from '../access/caller.ts';
 import type { Entrance } from '../access/entrance.ts';
+import { clientGone } from '../base/waiting.ts';
 import { refuseCrossSite } from '../http/cross-site.ts';
 import type { Budgets } from './budgets.ts';
 import type { ApiBackend } from './calls/backend.ts';
@@ -94,7 +95,7 @@ export class Admission {
   #charge(request: IncomingMessage, route: Route | undefined, caller: Caller): Caller {
     const streams = isStream(route);
     // Refuse a stream whose client has left during authentication, because nothing would end it later.
-    if (streams && request.socket.destroyed) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
+    if (streams && request.socket.destroyed) throw clientGone();
     this.#budgets.charge(request, caller, this.#payerOf(caller), streams);
     return caller;
   }

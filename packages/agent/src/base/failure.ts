@@ -76,6 +76,12 @@ export function noLeaseText(name: string): string {
   return `${name} was not started: its host has no lease, or the lease has expired`;
 }
 
+/** The failure for a program that could not be started. `spawnError` is the reason, such as `ENOENT`. */
+export function cannotRun(reason: FailureReason, program: string, spawnError: string): DriverFailure {
+  const message = `cannot run ${program} (${spawnError}): install it on this host, in the PATH of n3xd`;
+  return new DriverFailure(reason, message, true);
+}
+
 /** A start that failed because host ports of the VM are in use. */
 export class PortsInUse extends DriverFailure {
   /** The VM's own ports first, then other used ports that must not replace them. */

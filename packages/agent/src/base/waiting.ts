@@ -1,4 +1,4 @@
-/** Helpers for bounded waits: an abortable pause, and a deadline for a promise. */
+/** Helpers for bounded waits: an abortable pause, a time limit for an answer, and a deadline for a promise. */
 import { N3xError } from '@n3x/core/base/errors';
 
 /** Waits for `ms`, or until the signal fires. */
@@ -16,6 +16,16 @@ export function pause(ms: number, signal: AbortSignal): Promise<void> {
     const timer = setTimeout(done, ms);
     signal.addEventListener('abort', done, { once: true });
   });
+}
+
+/** Aborts `target` after `ms` with an error that names this limit, unless the returned timer is cleared first. */
+export function abortUnanswered(target: { abort(reason: Error): void }, ms: number): NodeJS.Timeout {
+  return setTimeout(() => target.abort(new Error(`no answer within ${ms} ms`)), ms);
+}
+
+/** The error for work that was given up, because nobody waits for its result any more. */
+export function clientGone(options?: { details?: Record<string, unknown>; cause?: unknown }): N3xError {
+  return new N3xError('N3X_TIMEOUT', 'the client has disconnected', options);
 }
 
 /**

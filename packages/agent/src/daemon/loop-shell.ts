@@ -19,6 +19,7 @@ import type { Ports } from '@n3x/core/ports/ports';
 import type { StoredState } from '@n3x/core/ports/storage';
 import type { ChangeListener, RequestOptions, Timeline } from '../api/calls/backend.ts';
 import { bootMs } from '../base/boot-clock.ts';
+import { clientGone } from '../base/waiting.ts';
 import { LoopMeter, type MeteredLoop } from '../observe/metrics/loop-meter.ts';
 import { ChangeHistory } from './change-history.ts';
 
@@ -298,7 +299,7 @@ export class LoopShell implements ClientPort {
         if (signal !== aborted) continue;
         waiters.delete(id);
         this.handle({ type: 'cancel', id });
-        reject(new N3xError(ERROR_CODES.timeout, 'the client has disconnected', { details: { outcome: 'unknown' } }));
+        reject(clientGone({ details: { outcome: 'unknown' } }));
       }
     }
   }

@@ -6,6 +6,7 @@ import { setMaxListeners } from 'node:events';
 import { describeError, N3xError } from '@n3x/core/base/errors';
 import { EFI_VOLUME, TPM_VOLUME } from '@n3x/core/model/vm/boot-limits';
 import { Slots } from '../base/slots.ts';
+import { clientGone } from '../base/waiting.ts';
 import { type ApplianceHost, startAppliance } from './appliance.ts';
 import type { Disk, SavedDisks } from './disks.ts';
 import { findFilesystems } from './filesystems.ts';
@@ -78,7 +79,7 @@ export class Reader {
         return await work(files);
       }, signal);
     } catch (error) {
-      if (signal.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
+      if (signal.aborted) throw clientGone();
       // If the reader has closed, report why, unless the error already is an `N3xError`.
       throw error instanceof N3xError || !this.signal.aborted ? error : this.signal.reason;
     } finally {

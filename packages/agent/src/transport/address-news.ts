@@ -9,7 +9,7 @@
 import type { Connection, Stream } from '@libp2p/interface';
 import { z } from 'zod';
 import { errorText } from './error-text.ts';
-import { jsonExchange } from './json-exchange.ts';
+import { ask, jsonExchange } from './json-exchange.ts';
 import type { Log, PeerNode } from './node.ts';
 
 /** Protocol for news of addresses. */
@@ -135,12 +135,7 @@ export class AddressNews {
   async #exchange(connection: Connection, peerId: string): Promise<'told' | 'late' | 'refused'> {
     const signal = AbortSignal.timeout(EXCHANGE_MS);
     try {
-      const stream = await connection.newStream([ADDRESS_PROTOCOL], { signal });
-      const exchange = jsonExchange(stream, MAX_BYTES);
-      signal.addEventListener('abort', () => exchange.abort(new Error('no answer in time')), { once: true });
-      exchange.send(this.#message());
-      const answer = await exchange.receive();
-      await exchange.close();
+      const answer = await ask(connection, ADDRESS_PROTOCOL, this.#message(), MAX_BYTES, signal);
       this.#receiveNews(answer, peerId);
       return 'told';
     } catch (error) {

@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { NodeId } from '@n3x/core/raft/types';
+import { abortUnanswered } from '../base/waiting.ts';
 import { dialDirect, type LinkAddress, TICKET_BYTES } from './direct-links.ts';
 import { errorText } from './error-text.ts';
 import type { MemberStream } from './member-streams.ts';
@@ -123,10 +124,7 @@ function hostAndPort(multiaddr: string): LinkAddress {
 /** Reads exactly `length` bytes, and leaves the rest. Ends the stream when it rejects. */
 async function readExactly(stream: Duplex, length: number): Promise<Buffer> {
   const closed = new AbortController();
-  const timer = setTimeout(
-    () => stream.destroy(new Error(`no answer within ${ANSWER_TIMEOUT_MS} ms`)),
-    ANSWER_TIMEOUT_MS,
-  );
+  using _timer = abortUnanswered({ abort: (reason) => stream.destroy(reason) }, ANSWER_TIMEOUT_MS);
   stream.on('error', () => undefined).once('close', () => closed.abort());
   try {
     for (;;) {
@@ -140,7 +138,6 @@ async function readExactly(stream: Duplex, length: number): Promise<Buffer> {
     stream.destroy();
     throw error;
   } finally {
-    clearTimeout(timer);
     closed.abort();
   }
 }

@@ -13,6 +13,7 @@ import {
   installerAnswerSchema,
   installerReportSchema,
 } from '@n3x/core/host/netboot/messages';
+import { abortUnanswered } from '../base/waiting.ts';
 import { asError } from './error-text.ts';
 import { jsonExchange } from './json-exchange.ts';
 import type { PeerNode } from './node.ts';
@@ -97,7 +98,7 @@ export class BootServerLink {
 
   async report(report: InstallerReport): Promise<InstallerAnswer> {
     const exchange = jsonExchange(await this.#open(REPORT_PROTOCOL), ANSWER_BYTES);
-    using _timer = setTimeout(() => exchange.abort(new Error('no answer in time')), EXCHANGE_MS);
+    using _timer = abortUnanswered(exchange, EXCHANGE_MS);
     exchange.send(report);
     const answered = installerAnswerSchema.parse(await exchange.receive());
     await exchange.close();
@@ -123,7 +124,7 @@ export class BootServerLink {
   async #open(protocol: string): Promise<Stream> {
     // The connection keeps listening to this signal, so no later timer may abort it.
     const timeout = new AbortController();
-    using _timer = setTimeout(() => timeout.abort(new Error('no answer in time')), EXCHANGE_MS);
+    using _timer = abortUnanswered(timeout, EXCHANGE_MS);
     const connection = await this.#node.connect(this.name, this.#addresses, timeout.signal);
     if (connection.remotePeer.toString() !== this.name) throw new Error('another key answers');
     return await connection.newStream([protocol], { signal: timeout.signal });

@@ -3,6 +3,7 @@
 import type { Connection } from '@libp2p/interface';
 import { ERROR_CODES, type ErrorCode, N3xError } from '@n3x/core/base/errors';
 import type { JoinToken } from '@n3x/core/join/token';
+import { abortUnanswered } from '../base/waiting.ts';
 import { dialAll } from './approaches.ts';
 import { errorText } from './error-text.ts';
 import {
@@ -14,7 +15,7 @@ import {
   type JoinRequest,
   joinRefusalSchema,
 } from './join-messages.ts';
-import { jsonExchange } from './json-exchange.ts';
+import { ask } from './json-exchange.ts';
 import type { PeerNode } from './node.ts';
 
 /** Information that a joining host sends about itself. */
@@ -120,14 +121,9 @@ async function requestJoin<Request, Answer>(
   timeoutMs: number,
 ): Promise<Answered<Answer> | FailedAddress> {
   const control = new AbortController();
-  const timer = setTimeout(() => control.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
+  using _timer = abortUnanswered(control, timeoutMs);
   try {
-    const stream = await connection.newStream([protocol.name], { signal: control.signal });
-    const exchange = jsonExchange(stream, protocol.maxBytes);
-    control.signal.addEventListener('abort', () => exchange.abort(new Error('no answer in time')), { once: true });
-    exchange.send(request);
-    const response = await exchange.receive();
-    await exchange.close();
+    const response = await ask(connection, protocol.name, request, protocol.maxBytes, control.signal);
     const refusal = joinRefusalSchema.safeParse(response);
     if (refusal.success) return { ok: false, error: toErrorBody(refusal.data.error) };
     const answer = protocol.answer.safeParse(response);
@@ -135,8 +131,6 @@ async function requestJoin<Request, Answer>(
     return { address, code: ERROR_CODES.version, message: 'this version does not understand the answer' };
   } catch (error) {
     return { address, code: codeOf(error), message: errorText(error) };
-  } finally {
-    clearTimeout(timer);
   }
 }
 

@@ -1,8 +1,10 @@
 /** One JSON message in each direction over a stream, bounded in size and time. */
 
-import type { Stream } from '@libp2p/interface';
+import { addAbortListener } from 'node:events';
+import type { Connection, Stream } from '@libp2p/interface';
 import { FRAME_HEADER_BYTES } from '@n3x/core/wire/frame';
 import { WireError } from '@n3x/core/wire/wire-error';
+import { asError } from './error-text.ts';
 import { FrameStream } from './frame-stream.ts';
 
 /** One side of an exchange. */
@@ -44,6 +46,22 @@ export function jsonExchange(stream: Stream, maxBytes: number): JsonExchange {
     close: () => frames.close(CLOSE_MS),
     abort: (reason) => frames.abort(reason),
   };
+}
+
+/** Sends `request` on a new stream of `protocol`, and returns the answer. Rejects when `signal` fires. */
+export async function ask(
+  connection: Connection,
+  protocol: string,
+  request: unknown,
+  maxBytes: number,
+  signal: AbortSignal,
+): Promise<unknown> {
+  const exchange = jsonExchange(await connection.newStream([protocol], { signal }), maxBytes);
+  using _listener = addAbortListener(signal, () => exchange.abort(asError(signal.reason)));
+  exchange.send(request);
+  const answer = await exchange.receive();
+  await exchange.close();
+  return answer;
 }
 
 function parse(payload: Uint8Array): unknown {

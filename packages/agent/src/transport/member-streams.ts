@@ -6,6 +6,7 @@
 import type { Connection, Stream } from '@libp2p/interface';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import type { NodeId } from '@n3x/core/raft/types';
+import { abortUnanswered } from '../base/waiting.ts';
 import { asError, errorText } from './error-text.ts';
 import type { Libp2pTransport } from './libp2p-transport.ts';
 import type { Log, PeerNode } from './node.ts';
@@ -74,7 +75,7 @@ export class MemberStreams {
     if (peer === undefined)
       throw new N3xError(ERROR_CODES.unreachable, `host ${hostId} is unknown, or must join again`);
     const control = new AbortController();
-    const timer = setTimeout(() => control.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs);
+    using _timer = abortUnanswered(control, timeoutMs);
     try {
       const connection = await node.connect(peer.peerId, peer.addresses, control.signal);
       const stream = await connection
@@ -88,8 +89,6 @@ export class MemberStreams {
     } catch (cause) {
       const message = `cannot reach host ${hostId}: ${errorText(cause)}`;
       throw new N3xError(ERROR_CODES.unreachable, message);
-    } finally {
-      clearTimeout(timer);
     }
   }
 

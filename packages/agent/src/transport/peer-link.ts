@@ -17,6 +17,7 @@ import {
   PONG,
 } from '@n3x/core/wire/hello';
 import { WireError } from '@n3x/core/wire/wire-error';
+import { abortUnanswered } from '../base/waiting.ts';
 import { errorText, otherKeys } from './error-text.ts';
 import { FrameStream } from './frame-stream.ts';
 import type { Log, PeerNode } from './node.ts';
@@ -266,7 +267,7 @@ export class PeerLink {
     const { node, peer, tuning } = this.#options;
     const attempt = new AbortController();
     this.#attempt = attempt;
-    const timer = setTimeout(() => attempt.abort(new Error(`no answer within ${tuning.openMs} ms`)), tuning.openMs);
+    const timer = abortUnanswered(attempt, tuning.openMs);
     try {
       const connection = await node.connect(peer.peerId, this.#addresses, attempt.signal);
       this.#connection = connection;

@@ -5,6 +5,7 @@
  */
 import type { Connection, Transport } from '@libp2p/interface';
 import { CODE_P2P, type Multiaddr } from '@multiformats/multiaddr';
+import { abortUnanswered } from '../base/waiting.ts';
 import { AddressError } from './error-text.ts';
 
 /** Time in ms that an address has before the next one is dialled too. */
@@ -57,13 +58,12 @@ function race(dial: Dial, addresses: readonly Multiaddr[], options: Parameters<D
       // A connection keeps listening to its dial signal, so the winner's signal is never aborted.
       const attempt = new AbortController();
       attempts.add(attempt);
-      const endAfter = (ms: number) => setTimeout(() => attempt.abort(new Error(`no answer within ${ms} ms`)), ms);
-      let limit = endAfter(ADDRESS_MS);
+      let limit = abortUnanswered(attempt, ADDRESS_MS);
       const onProgress = ({ type }: { readonly type: string }): void => {
         // This event means that TCP has connected and the handshake begins.
         if (type !== 'upgrader:encrypt-outbound-connection') return;
         clearTimeout(limit);
-        limit = endAfter(HANDSHAKE_MS);
+        limit = abortUnanswered(attempt, HANDSHAKE_MS);
       };
       dial(address, { ...options, onProgress, signal: AbortSignal.any([options.signal, attempt.signal]) })
         .finally(() => {

@@ -10,8 +10,9 @@ import type { Connection, Stream } from '@libp2p/interface';
 import type { PeerAddress } from '@n3x/core/ports/transport';
 import type { NodeId } from '@n3x/core/raft/types';
 import { z } from 'zod';
+import { abortUnanswered } from '../base/waiting.ts';
 import { asError, errorText } from './error-text.ts';
-import { jsonExchange } from './json-exchange.ts';
+import { ask, jsonExchange } from './json-exchange.ts';
 import { MemberStream, MemberStreams, type MemberStreamsOptions } from './member-streams.ts';
 import type { PeerNode } from './node.ts';
 
@@ -112,24 +113,21 @@ export class StorageStreams {
     const own = await this.#listen(place);
     // A connection keeps listening to its dial signal, so the timer must not outlive the opening.
     const control = new AbortController();
-    const timer = setTimeout(() => control.abort(new Error(`no answer within ${openMs} ms`)), openMs);
+    using _timer = abortUnanswered(control, openMs);
     const { signal } = control;
-    try {
-      const clusterConnection = await node.connect(peer.peerId, peer.addresses, signal);
-      const theirs = answerSchema.safeParse(await ask(clusterConnection, STORAGE_ADDRESS_PROTOCOL, signal)).data;
-      if (theirs === undefined) throw new Error('the other host names an invalid storage address');
-      if (theirs === null) return 'the other host has no network.storage';
-      if ('problem' in theirs) throw new Error(`the other host says: ${theirs.problem}`);
-      if (isIPv6(theirs.ip) !== isIPv6(own.place.ip)) {
-        throw new Error(`${own.place.ip} cannot reach ${theirs.ip}: use the same IP version on all hosts`);
-      }
-      const duplex = await this.#dial(own.node, peer, theirs, signal);
-      // The data of a copy flows from the peer to this host.
-      log('info', 'transport.storageUsed', { peer: peer.id, from: theirs.ip, to: own.place.ip });
-      return duplex;
-    } finally {
-      clearTimeout(timer);
+    const clusterConnection = await node.connect(peer.peerId, peer.addresses, signal);
+    const answer = await ask(clusterConnection, STORAGE_ADDRESS_PROTOCOL, {}, MAX_BYTES, signal);
+    const theirs = answerSchema.safeParse(answer).data;
+    if (theirs === undefined) throw new Error('the other host names an invalid storage address');
+    if (theirs === null) return 'the other host has no network.storage';
+    if ('problem' in theirs) throw new Error(`the other host says: ${theirs.problem}`);
+    if (isIPv6(theirs.ip) !== isIPv6(own.place.ip)) {
+      throw new Error(`${own.place.ip} cannot reach ${theirs.ip}: use the same IP version on all hosts`);
     }
+    const duplex = await this.#dial(own.node, peer, theirs, signal);
+    // The data of a copy flows from the peer to this host.
+    log('info', 'transport.storageUsed', { peer: peer.id, from: theirs.ip, to: own.place.ip });
+    return duplex;
   }
 
   /**
@@ -152,7 +150,7 @@ export class StorageStreams {
     const connection = await node.connectToAnyone(address, signal).catch(failure('cannot be reached'));
     this.#copyCounts.set(connection, (this.#copyCounts.get(connection) ?? 0) + 1);
     try {
-      await ask(connection, PROBE_PROTOCOL, signal).catch(
+      await ask(connection, PROBE_PROTOCOL, {}, MAX_BYTES, signal).catch(
         failure('answers, but not with large packets (check the MTU)'),
       );
       const stream = await connection.newStream(protocol, { signal, maxOutboundStreams: maxStreams });
@@ -241,20 +239,4 @@ export class StorageStreams {
 
 function multiaddrOf({ ip, port }: StorageEndpoint): string {
   return `/ip${isIPv6(ip) ? 6 : 4}/${ip}/tcp/${port}`;
-}
-
-/** Sends an empty request on a new stream of `protocol`, and returns the answer. */
-async function ask(connection: Connection, protocol: string, signal: AbortSignal): Promise<unknown> {
-  const exchange = jsonExchange(await connection.newStream([protocol], { signal }), MAX_BYTES);
-  const abort = (): void => exchange.abort(asError(signal.reason));
-  signal.addEventListener('abort', abort, { once: true });
-  try {
-    exchange.send({});
-    if (signal.aborted) abort();
-    const answer = await exchange.receive();
-    await exchange.close();
-    return answer;
-  } finally {
-    signal.removeEventListener('abort', abort);
-  }
 }

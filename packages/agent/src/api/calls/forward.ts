@@ -6,7 +6,7 @@ import type { SlowWork } from '@n3x/core/api/route';
 import { errorResponseSchema, PROGRESS_HEADER, REQUEST_ID_HEADER, TIMEOUT_HEADER } from '@n3x/core/api/schemas';
 import { N3xError } from '@n3x/core/base/errors';
 import { callerOf } from '../../access/authenticator.ts';
-import { withDeadline } from '../../base/waiting.ts';
+import { clientGone, withDeadline } from '../../base/waiting.ts';
 import { TIMEOUT_MS_RANGE } from '../../http/request-options.ts';
 import type { ApiRequest, Reply } from './exchange.ts';
 import { sendProgress, wantsProgress } from './progress-lines.ts';
@@ -69,7 +69,7 @@ export async function askHost(
   const leave = (): void => void tunnel.destroy();
   slow?.reply.raw.once('close', leave);
   try {
-    if (slow?.reply.raw.destroyed) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
+    if (slow?.reply.raw.destroyed) throw clientGone();
     const answer = await firstAnswer(tunnel, request, timeoutMs, { body: JSON.stringify(request.body ?? {}), slow });
     return await documentOf(answer);
   } catch (cause) {

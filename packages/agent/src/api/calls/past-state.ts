@@ -8,6 +8,7 @@ import { nameOf } from '@n3x/core/model/object';
 import { SUBJECT_KINDS } from '@n3x/core/model/object-kinds';
 import { DEFAULT_PROJECT } from '@n3x/core/model/vm/vm-name';
 import type { Caller } from '../../access/caller.ts';
+import { clientGone } from '../../base/waiting.ts';
 import type { ApiBackend } from './backend.ts';
 
 /** Objects that are handled per turn of the event loop. */
@@ -89,7 +90,7 @@ export function pastState(
   signal: AbortSignal,
 ): Promise<ClusterState> {
   const built = queueTail.then(() => {
-    if (signal.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
+    if (signal.aborted) throw clientGone();
     if (at !== undefined && atMs !== undefined) throw new N3xError('N3X_INVALID', 'use either at or atMs');
     const now = stateNow();
     const timeline = backend.timeline();

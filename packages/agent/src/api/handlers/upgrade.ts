@@ -14,7 +14,7 @@ import type { Vm } from '@n3x/core/model/vm/vm';
 import type { JournalPort } from '@n3x/core/ports/journal';
 import { callerOf, knownCaller } from '../../access/authenticator.ts';
 import { FORWARDED_HEADER } from '../../access/entrance.ts';
-import { withDeadline } from '../../base/waiting.ts';
+import { clientGone, withDeadline } from '../../base/waiting.ts';
 import { timeoutOf } from '../../http/request-options.ts';
 import type { ApiBackend } from '../calls/backend.ts';
 import { upgradeThrough } from '../calls/forward.ts';
@@ -187,7 +187,7 @@ export async function openUpgrade(
   const target = targetOf(kind, backend, state, name, request.headers[FORWARDED_HEADER] !== undefined);
   const { place, role } = target;
   await caller.record();
-  if (signal.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected');
+  if (signal.aborted) throw clientGone();
   const objectLeft = new AbortController();
   const stopWatching = target.whenLeft?.(() => objectLeft.abort());
   signal.addEventListener('abort', () => stopWatching?.(), { once: true });

@@ -5,10 +5,10 @@
 import { once } from 'node:events';
 import { extname, join } from 'node:path';
 import { Worker } from 'node:worker_threads';
-import { describeError, N3xError } from '@n3x/core/base/errors';
+import { describeError } from '@n3x/core/base/errors';
 import type { Note } from '@n3x/core/model/note';
 import { Slots } from '../../base/slots.ts';
-import { withDeadline } from '../../base/waiting.ts';
+import { clientGone, withDeadline } from '../../base/waiting.ts';
 import { invalid } from '../calls/problems.ts';
 import type { Flaw } from './cloud-config.ts';
 
@@ -39,7 +39,7 @@ export class UserDataCheck {
     try {
       flaw = await this.#slots.run(() => this.#checkInWorker(text), signal);
     } catch (cause) {
-      if (signal?.aborted) throw new N3xError('N3X_TIMEOUT', 'the client has disconnected', { cause });
+      if (signal?.aborted) throw clientGone({ cause });
       return [{ code: 'UserDataDoubtful', message: `the user-data was not checked: ${describeError(cause)}` }];
     }
     if (flaw === undefined) return [];

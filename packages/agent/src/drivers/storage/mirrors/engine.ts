@@ -9,7 +9,7 @@ import type { MirrorAction, ObservedMirror } from '@n3x/core/ports/mirrors';
 import { z } from 'zod';
 import { writeFileAtomically } from '../../../base/atomic-file.ts';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
-import { DriverFailure } from '../../../base/failure.ts';
+import { cannotRun, DriverFailure } from '../../../base/failure.ts';
 import { namesIn, readIfThere } from '../../../base/files.ts';
 import { missingModules } from '../pools/missing-module.ts';
 
@@ -71,10 +71,7 @@ export async function runMirrorTool(
 ): Promise<string> {
   const { code, stdout, stderr, spawnError, timedOut } = await exec(argv, { env: toolEnvironment(), timeoutMs });
   if (code === 0) return stdout;
-  if (spawnError !== undefined) {
-    const message = `cannot run ${argv[0]} (${spawnError}): install it on this host, in the PATH of n3xd`;
-    throw new DriverFailure('MirrorFailed', message, true);
-  }
+  if (spawnError !== undefined) throw cannotRun('MirrorFailed', argv[0], spawnError);
   const modules = missingModules(stderr);
   if (modules !== undefined) throw new DriverFailure('MirrorFailed', modules, true);
   const allLines = `${stdout}\n${stderr}`.split('\n').filter((line) => line.trim() !== '');

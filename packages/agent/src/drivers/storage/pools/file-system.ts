@@ -2,7 +2,7 @@
 
 import { type FileSystem, fileSystemLabel } from '@n3x/core/model/volume/volume';
 import { type Exec, toolEnvironment } from '../../../base/exec.ts';
-import { DriverFailure } from '../../../base/failure.ts';
+import { cannotRun, DriverFailure } from '../../../base/failure.ts';
 
 const MKFS_TIMEOUT_MS = 600_000;
 
@@ -57,10 +57,7 @@ export async function makeFileSystem(
   let result = await run();
   // If mkfs fails, it may be too old to know a feature. Retry without the newest option.
   while (result.code === 1 && features.shift() !== undefined) result = await run();
-  if (result.spawnError !== undefined) {
-    const message = `cannot run ${tool} (${result.spawnError}): install it on this host, in the PATH of n3xd`;
-    throw new DriverFailure('FileSystemFailed', message, true);
-  }
+  if (result.spawnError !== undefined) throw cannotRun('FileSystemFailed', tool, result.spawnError);
   if (result.code === 0) return;
   const lines = result.stderr.trim().split('\n');
   // After the reason, mkfs.xfs prints how it is used.

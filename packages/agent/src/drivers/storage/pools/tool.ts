@@ -1,6 +1,6 @@
 /** Runs the tools of LVM and ZFS. */
 import { type Exec, type RunOptions, type RunResult, toolEnvironment } from '../../../base/exec.ts';
-import { DriverFailure } from '../../../base/failure.ts';
+import { cannotRun, DriverFailure } from '../../../base/failure.ts';
 import { missingModules } from './missing-module.ts';
 
 /** A program with its arguments. */
@@ -18,10 +18,7 @@ const NOISE = /^\s*(?:WARNING: |File descriptor \d+ |$)/;
 export async function runTool(exec: Exec, call: ToolCall, options: Partial<RunOptions> = {}): Promise<string> {
   const defaults = { env: toolEnvironment(), timeoutMs: TIMEOUT_MS, keepBytes: OUTPUT_BYTES_MAX };
   const result = await exec(call, { ...defaults, ...options });
-  if (result.spawnError !== undefined) {
-    const message = `cannot run ${call[0]} (${result.spawnError}): install it on this host, in the PATH of n3xd`;
-    throw new DriverFailure('PoolMissing', message, true);
-  }
+  if (result.spawnError !== undefined) throw cannotRun('PoolMissing', call[0], result.spawnError);
   // Output that reaches the limit has lost its beginning. It counts as a failure, because such a list would hide
   // devices.
   if (result.code === 0 && result.stdout.length < OUTPUT_BYTES_MAX) return result.stdout;
