@@ -4,33 +4,24 @@
  */
 import type { FollowDetail, FollowView } from '@n3x/core/api/follow-routes';
 import type { FollowSettings, Outcome } from '@n3x/core/model/follow/follow';
-import { type Opening, windowText } from '@n3x/core/model/follow/window';
-import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
+import { windowText } from '@n3x/core/model/follow/window';
+import { formatAge } from '../sdk/texts/age.ts';
 import {
   type FollowedHost,
   type FollowedObject,
   hostPendingText,
   objectPendingText,
+  openingText,
   rollbackText,
   shortCommit,
   signersText,
 } from '../sdk/texts/follow-changes.ts';
 import { printable } from '../sdk/texts/printable.ts';
+import { checkText } from '../sdk/texts/rollout-check.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { commitText, STATE_TONES } from './follow-brief.ts';
 import { exactSpan } from './replica-text.ts';
-import { checkText } from './rollout-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
-
-/**
- * Ends a sentence about a follow's window, the time in which it may reboot hosts and restart VMs: `opens in 3d, at
- * 2026-05-03T03:00:00+02:00`.
- */
-export function openingText({ fromMs, untilMs }: Opening, nowMs: number): string {
-  return fromMs <= nowMs
-    ? `is open until ${formatTime(untilMs)}`
-    : `opens in ${formatSpan(fromMs - nowMs)}, at ${formatTime(fromMs)}`;
-}
 
 /** The state of a follow, in one line. */
 export function followLine({ name, state, message, deployed }: FollowView): string {

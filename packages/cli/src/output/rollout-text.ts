@@ -1,8 +1,8 @@
 /** Rollouts as text for people. */
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
-import type { RolloutCheck } from '@n3x/core/model/rollout/rollout';
 import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
 import { printable } from '../sdk/texts/printable.ts';
+import { checkText } from '../sdk/texts/rollout-check.ts';
 import type { Paint, Tone } from '../terminal/terminal.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
@@ -58,12 +58,6 @@ function revisionText({ locked, spec }: RolloutView): string | undefined {
   const isCommit = /[/=][0-9a-f]{40}(?:[?&]|$)/.test(locked);
   const text = isCommit ? locked.replace(/(?<=[?&])(?:narHash|lastModified|revCount)=[^&]*&?/g, '') : locked;
   return printable(text.replace(/[?&]$/, ''));
-}
-
-/** Formats a health check as the value of `--health`. */
-export function checkText(check: RolloutCheck): string {
-  if (check.type === 'unit') return `unit:${check.unit}`;
-  return check.type === 'http' ? check.url : `command:${check.argv.join(' ')}`;
 }
 
 function spanText(seconds: number): string {

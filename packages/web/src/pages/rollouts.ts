@@ -1,5 +1,6 @@
 /** The page that lists the rollouts, and the detail page of one rollout. */
 
+import { checkText } from '@n3x/cli/sdk/texts/rollout-check';
 import { countFinishedHosts } from '@n3x/cli/sdk/texts/work';
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
 import { h } from 'preact';
@@ -140,13 +141,7 @@ function planCard({ spec, locked, createdAtMs, finishedAtMs }: RolloutDetail): V
       'Hosts at a time': spec.maxUnavailable,
       'Soak time': `${spec.soakSeconds}s`,
       'Time limit': `${spec.timeoutSeconds}s for each host`,
-      Checks: code(
-        spec.checks
-          .map((check) =>
-            check.type === 'unit' ? check.unit : check.type === 'http' ? check.url : check.argv.join(' '),
-          )
-          .join(', '),
-      ),
+      Checks: code(spec.checks.map(checkText).join(', ')),
       Lock: spec.lock,
       Created: age(createdAtMs, ' ago'),
       Finished: finishedAtMs && age(finishedAtMs, ' ago'),

@@ -1,5 +1,7 @@
 /** Describes follows, and what their commits do to hosts and objects, for n3xctl and the web UI. */
 import type { FollowDetail } from '@n3x/core/api/follow-routes';
+import type { Opening } from '@n3x/core/model/follow/window';
+import { formatSpan, formatTime } from './age.ts';
 
 /** A host of a follow. */
 export type FollowedHost = FollowDetail['hosts'][number];
@@ -69,4 +71,14 @@ export function approvalText({ approval, objects, notes = [] }: FollowDetail): s
   });
   const commitNotes = notes.filter(({ commit }) => commit === approval?.commit);
   return [...effects, ...commitNotes.map(({ kind, name, message }) => `${kind} ${name}: ${message}`)];
+}
+
+/**
+ * Ends a sentence about a follow's window, the time in which it may reboot hosts and restart VMs: `opens in 3d, at
+ * 2026-05-03T03:00:00+02:00`.
+ */
+export function openingText({ fromMs, untilMs }: Opening, nowMs: number): string {
+  return fromMs <= nowMs
+    ? `is open until ${formatTime(untilMs)}`
+    : `opens in ${formatSpan(fromMs - nowMs)}, at ${formatTime(fromMs)}`;
 }

@@ -1,17 +1,10 @@
-/**
- * The page that lists the follows, and the detail page of one follow. A follow keeps hosts and collections at the
- * newest commit of a Git branch.
- *
- * Its `change` is the pending commit, which is planned or being deployed. A host or an object has `drift` if it differs
- * from its commit, and is `behind` while it lags behind a commit.
- */
-import { formatSpan, formatTime } from '@n3x/cli/sdk/texts/age';
 import {
   approvalText,
   type FollowedHost,
   type FollowedObject,
   hostPendingText,
   objectPendingText,
+  openingText,
   rollbackText,
   shortCommit,
   signersText,
@@ -125,14 +118,7 @@ function windowText({ settings: { window }, opening }: FollowView): View {
   if (window === undefined) return 'none, so reboots and restarts do not wait';
   const { days, from, until, timeZone } = window;
   const hours = `${days.length === 7 ? 'Every day' : days.join(', ')} from ${from} to ${until} ${timeZone}`;
-  if (opening === null) return hours;
-  const leftMs = opening.fromMs - Date.now();
-  const next = leftMs > 0 ? `opens in ${formatSpan(leftMs)}` : `closes in ${formatSpan(opening.untilMs - Date.now())}`;
-  return [
-    hours,
-    ' ',
-    h('span', { class: 'dim', title: formatTime(leftMs > 0 ? opening.fromMs : opening.untilMs) }, next),
-  ];
+  return [hours, opening && dim(`, ${openingText(opening, Date.now())}`)];
 }
 
 function branchCard(follow: FollowDetail): View {

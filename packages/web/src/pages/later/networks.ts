@@ -1,5 +1,6 @@
 /** The networks, with their free and held addresses. */
 import type { NetworkView } from '@n3x/core/api/network-schemas';
+import { bridgeText } from '@n3x/core/model/network/bridge-text';
 import { h } from 'preact';
 import { LOCAL } from '../../api/client.ts';
 import { useParameter } from '../../live/address.ts';
@@ -22,8 +23,8 @@ function freeAddressesCell({ free: { ipv4 = Number.POSITIVE_INFINITY, ipv6 = ipv
 /** Describes how n3x connects the network: by a bridge, a VLAN or a trunk, and otherwise by a VXLAN. */
 function linkText({ spec: { link } }: NetworkView): View {
   if (link === undefined) return undefined;
-  const trunk = link.trunk && `trunk ${link.untagged ? 'untagged,' : ''}${link.trunk.join()}`;
-  return [link.bridge, link.vlan && `VLAN ${link.vlan}`, trunk].filter(Boolean).join(', ') || 'VXLAN';
+  if (link.bridge !== undefined) return bridgeText(link.bridge, link);
+  return link.vlan ? `VLAN ${link.vlan}` : 'VXLAN';
 }
 
 /**
@@ -92,10 +93,7 @@ export function NetworksPage(): View {
         { head: 'Name', cell: (one) => link(`/networks?name=${one.name}`, one.name) },
         { head: 'Subnet', cell: (one) => code(ofBothFamilies(one, 'subnet')) },
         { head: 'Gateway', cell: (one) => code(ofBothFamilies(one, 'gateway')) },
-        {
-          head: 'Link',
-          cell: linkText,
-        },
+        { head: 'Link', cell: linkText },
         { head: 'Used', classes: 'number', cell: (one) => one.uses },
         { head: 'Held', classes: 'number', cell: (one) => one.held },
         { head: 'Free', classes: 'number', cell: freeAddressesCell },
