@@ -3,7 +3,7 @@ import type { KeyView } from '@n3x/core/api/user-schemas';
 import { type Grant, grantText } from '@n3x/core/model/user/role';
 import type { User } from '@n3x/core/model/user/user';
 import type { KnownHost } from '../contexts/schema.ts';
-import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
+import { formatAge, formatPast, formatSpan, formatTime } from '../sdk/texts/age.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
 
@@ -41,7 +41,7 @@ export function userDetails(user: User, paint: Paint, nowMs: number): string {
     ['Name', user.name],
     ['State', userState(user, paint)],
     ['Roles', grantsText(user.grants)],
-    ['Created', `${formatTime(user.createdAtMs)} (${formatAge(user.createdAtMs, nowMs)} ago)`],
+    ['Created', formatPast(user.createdAtMs, nowMs)],
   ]);
 }
 

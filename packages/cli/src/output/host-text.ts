@@ -7,7 +7,7 @@ import { blockedText } from '@n3x/core/model/network/bridge-text';
 import { networkProblemText } from '@n3x/core/model/network/network-problem';
 import { processorFields } from '@n3x/core/model/placement/cpu-text';
 import { vcpuFactor } from '@n3x/core/model/placement/vcpu-factor';
-import { formatAge, formatTime } from '../sdk/texts/age.ts';
+import { formatAge, formatPast, formatTime } from '../sdk/texts/age.ts';
 import type { Followed } from '../sdk/texts/follow-changes.ts';
 import { absenceWord } from '../sdk/texts/host-absence.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
@@ -236,7 +236,7 @@ export function hostDetails(host: HostView & { readonly follow?: Followed }, pai
     ],
     ['Keys', host.rekeyIndex === undefined ? undefined : 'the host was asked to replace them'],
     ['Modified', `index ${host.modifiedIndex}`],
-    ['Joined', `${formatTime(host.createdAtMs)} (${formatAge(host.createdAtMs, nowMs)} ago)`],
+    ['Joined', formatPast(host.createdAtMs, nowMs)],
     ['UID', host.uid],
   ]);
 }

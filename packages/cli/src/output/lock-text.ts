@@ -5,7 +5,7 @@
 
 import type { LockView } from '@n3x/core/api/lock-schemas';
 import { firstFew } from '@n3x/core/base/first-few';
-import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
+import { formatAge, formatPast, formatSpan } from '../sdk/texts/age.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
@@ -83,7 +83,7 @@ export function lockDetails(lock: LockView, nowMs: number): string {
   const fields = renderFields([
     ['Name', lock.name],
     ['Slots', `${lock.slots}, ${lock.free} free`],
-    ['In use', `since ${formatTime(lock.createdAtMs)} (${formatAge(lock.createdAtMs, nowMs)} ago)`],
+    ['In use', `since ${formatPast(lock.createdAtMs, nowMs)}`],
     ['Modified', `index ${lock.modifiedIndex}`],
   ]);
   const holders = `\nHeld by:\n${renderTable(claimColumns(nowMs), lock.holders, true)}`;

@@ -5,7 +5,7 @@ import { bridgeText } from '@n3x/core/model/network/bridge-text';
 import { FAMILIES, type Family } from '@n3x/core/model/network/ip';
 import { carrierOf, carrierText, enforcedRules, mtuOf, type NetworkSpec } from '@n3x/core/model/network/network';
 import { opensAll, ruleText } from '@n3x/core/model/network/network-rule';
-import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
+import { formatAge, formatPast, formatSpan } from '../sdk/texts/age.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { shapeText } from './shape-text.ts';
 import { type Column, renderFields, renderTable } from './table.ts';
@@ -156,7 +156,7 @@ export function networkDetails(network: NetworkView | NetworkDetail, nowMs: numb
     ['Hold', holdText(network)],
     ['In use', isBridged ? String(network.uses) : `${network.uses}, ${network.held} held, ${freeText(network)} free`],
     ['Collection', network.collection?.name],
-    ['Created', `${formatTime(network.createdAtMs)} (${formatAge(network.createdAtMs, nowMs)} ago)`],
+    ['Created', formatPast(network.createdAtMs, nowMs)],
     ['Generation', String(network.generation)],
     ['Modified', `index ${network.modifiedIndex}`],
   ]);

@@ -1,7 +1,7 @@
 /** Projects as text for people. */
 import type { ProjectView } from '@n3x/core/api/project-routes';
 import type { QuotaResource } from '@n3x/core/model/project/project';
-import { formatAge, formatTime } from '../sdk/texts/age.ts';
+import { formatAge, formatPast } from '../sdk/texts/age.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
 import type { Paint } from '../terminal/terminal.ts';
 import { annotationFields } from './annotation-fields.ts';
@@ -88,7 +88,7 @@ export function projectDetails(project: ProjectView, nowMs: number): string {
     ...annotationFields(project.annotations),
     ['Modified', project.modifiedIndex === 0 ? 'never' : `index ${project.modifiedIndex}`],
     ['Collection', project.collection?.name],
-    ['Created', `${formatTime(project.createdAtMs)} (${formatAge(project.createdAtMs, nowMs)} ago)`],
+    ['Created', formatPast(project.createdAtMs, nowMs)],
   ]);
 }
 

@@ -1,6 +1,7 @@
 /** Rollouts as text for people. */
 import type { RolloutDetail, RolloutHostView, RolloutView } from '@n3x/core/api/rollout-routes';
-import { formatAge, formatSpan, formatTime } from '../sdk/texts/age.ts';
+import { countText } from '@n3x/core/base/count-text';
+import { formatAge, formatPast, formatSpan, formatTime } from '../sdk/texts/age.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import { checkText } from '../sdk/texts/rollout-check.ts';
 import type { Paint, Tone } from '../terminal/terminal.ts';
@@ -36,14 +37,10 @@ export function stepsText({ steps }: Pick<RolloutView, 'steps'>): string {
     .join(', ');
 }
 
-function hostsText(count: number): string {
-  return count === 1 ? '1 host' : `${count} hosts`;
-}
-
 /** The rollout in one line, after a change: `rollout r12: started (3 hosts: 3 building)`. */
 export function rolloutLine(rollout: RolloutView, done: string): string {
   const why = rollout.waitsFor === '' ? '' : `: ${printable(rollout.waitsFor)}`;
-  return `rollout ${rollout.name}: ${done} (${hostsText(rollout.total)}: ${stepsText(rollout)})${why}\n`;
+  return `rollout ${rollout.name}: ${done} (${countText(rollout.total, 'host')}: ${stepsText(rollout)})${why}\n`;
 }
 
 function actionText({ spec }: RolloutView): string {
@@ -66,7 +63,7 @@ function spanText(seconds: number): string {
 
 /** Formats `--max-unavailable`, which is a number of hosts or a percentage. */
 function hostCount(share: RolloutView['spec']['maxUnavailable']): string {
-  return typeof share === 'number' ? hostsText(share) : `${share} of the hosts`;
+  return typeof share === 'number' ? countText(share, 'host') : `${share} of the hosts`;
 }
 
 /** Whether the rollout is over. */
@@ -135,13 +132,13 @@ export function rolloutHostTable({ hosts }: RolloutDetail, paint: Paint, nowMs: 
 
 function lockText({ lock, lockSlots }: RolloutView['spec']): string | undefined {
   if (lock === undefined || lockSlots === undefined) return lock;
-  return `${lock}, with ${lockSlots === 1 ? '1 slot' : `${lockSlots} slots`}`;
+  return `${lock}, with ${countText(lockSlots, 'slot')}`;
 }
 
 /** The rules of a rollout, for `status` and `plan`. */
 function ruleFields({ spec }: RolloutView): (readonly [string, string | undefined])[] {
   const { canary, maxUnavailable, soakSeconds, timeoutSeconds, drainSeconds } = spec;
-  const first = canary === 0 ? '' : `${hostsText(canary)} first, `;
+  const first = canary === 0 ? '' : `${countText(canary, 'host')} first, `;
   return [
     ['Pace', `${first}at most ${hostCount(maxUnavailable)} at a time, soak time ${spanText(soakSeconds)}`],
     ['Time for a host', `${spanText(timeoutSeconds)}, then it rolls back to its previous system`],
@@ -194,7 +191,7 @@ export function rolloutDetails(rollout: RolloutDetail, paint: Paint, nowMs: numb
     ['Revision', revisionText(rollout)],
     ['Hosts', isOver(rollout) ? undefined : stepsText(rollout)],
     ...ruleFields(rollout),
-    ['Created', `${formatTime(createdAtMs)} (${formatAge(createdAtMs, nowMs)} ago)`],
+    ['Created', formatPast(createdAtMs, nowMs)],
     ['Ended', finishedAtMs === undefined ? undefined : formatTime(finishedAtMs)],
   ]);
   return `${fields}\n${rolloutHostTable(rollout, paint, nowMs, wide)}${guestsText(rollout)}`;

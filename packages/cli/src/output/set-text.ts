@@ -1,7 +1,7 @@
 /** Sets of VMs as text for people. */
 
 import type { SetView } from '@n3x/core/api/set-routes';
-import { formatAge, formatTime } from '../sdk/texts/age.ts';
+import { formatAge, formatPast } from '../sdk/texts/age.ts';
 import type { Followed } from '../sdk/texts/follow-changes.ts';
 import { sourceText } from '../sdk/texts/guest-text.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
@@ -78,7 +78,7 @@ export function setDetails(
     ['Generation', wide ? String(set.generation) : undefined],
     ['Collection', set.collection?.name],
     ['Follow', set.follow && followedText(set.follow, paint)],
-    ['Created', `${formatTime(set.createdAtMs)} (${formatAge(set.createdAtMs, nowMs)} ago)`],
+    ['Created', formatPast(set.createdAtMs, nowMs)],
     ['UID', wide ? set.uid : undefined],
   ]);
   return set.members.length === 0 ? fields : `${fields}\n${renderTable(memberColumns(set, paint), set.members, false)}`;

@@ -1,6 +1,6 @@
 /** Snapshots as text for people. */
 import type { SnapshotView } from '@n3x/core/api/snapshot-routes';
-import { formatAge, formatTime } from '../sdk/texts/age.ts';
+import { formatAge, formatPast, formatTime } from '../sdk/texts/age.ts';
 import { formatMemory } from '../sdk/texts/memory.ts';
 import { printable } from '../sdk/texts/printable.ts';
 import type { Paint, Tone } from '../terminal/terminal.ts';
@@ -88,7 +88,7 @@ export function snapshotDetails(snapshot: SnapshotView, paint: Paint, nowMs: num
     ['Purpose', snapshot.purpose],
     ['VM', snapshot.vm],
     ...snapshot.volumes.map((one) => [`Volume ${one.name}`, `${formatMemory(one.sizeMib)}, ${one.uid}`] as const),
-    ['Time', `${formatTime(atMs)} (${formatAge(atMs, nowMs)} ago)`],
+    ['Time', formatPast(atMs, nowMs)],
     ['Guest', guestText(snapshot)],
     ['Hosts', hostsText(snapshot)],
   ]);

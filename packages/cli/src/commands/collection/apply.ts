@@ -1,6 +1,7 @@
 /** `diff` and `apply`. The server makes the plan, and `apply` carries out only the plan that it has shown. */
 import { createHash } from 'node:crypto';
 import { type PlanView, planIdSchema } from '@n3x/core/api/collection-routes';
+import { countText } from '@n3x/core/base/count-text';
 import { ERROR_CODES, N3xError } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
 import { codesOf, planHarms } from '@n3x/core/model/consent';
@@ -150,10 +151,9 @@ async function confirm(context: Context, plan: PlanView, files: Files): Promise<
   if (files.objects.length === 0) {
     return await agree(context, `this deletes everything in collection ${plan.collection}`, 'yes', false);
   }
-  const count = `${disruptive.length} object${disruptive.length === 1 ? '' : 's'}`;
   await agree(
     context,
-    `This restarts, stops or deletes ${count}, or changes which copies are kept.`,
+    `This restarts, stops or deletes ${countText(disruptive.length, 'object')}, or changes which copies are kept.`,
     'yes',
     context.terminal.stdin.isTTY !== true,
   );

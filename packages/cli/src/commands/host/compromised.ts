@@ -1,5 +1,6 @@
 /** `host delete --compromised`: removes a host that an attacker controls, and prints the steps that must follow. */
 import type { RouteResult } from '@n3x/core/api/routes';
+import { countText } from '@n3x/core/base/count-text';
 import { describeError } from '@n3x/core/base/errors';
 import { withoutHost } from '../../contexts/refresh.ts';
 import type { SavedContext } from '../../contexts/schema.ts';
@@ -10,14 +11,10 @@ import type { ApiClient } from '../../sdk/client/api-client.ts';
 import { UsageError } from '../../sdk/errors/usage-error.ts';
 import { printable } from '../../sdk/texts/printable.ts';
 
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
-}
-
 function report(name: string, { changed, vms, leaving, revoked }: RouteResult<'removeHost'>): string {
   const { keys = 0, tokens = 0, named = [] } = revoked ?? {};
   const steps = [
-    `Turn the machine off${vms === 0 ? '' : `: it had ${counted(vms, 'VM')}, which may still run there`}. Reinstall it before it joins again.`,
+    `Turn the machine off${vms === 0 ? '' : `: it had ${countText(vms, 'VM')}, which may still run there`}. Reinstall it before it joins again.`,
     'If it was a server and you have secrets, replace their recovery key: n3xctl secret recovery-key --force',
     'Replace the secrets that it could read: n3xctl secret exposed',
     ...(keys === 0
@@ -32,7 +29,7 @@ function report(name: string, { changed, vms, leaving, revoked }: RouteResult<'r
     `host ${name}: ${changed ? '' : 'already '}removed as compromised, and its key cannot join again`,
     ...(leaving === true ? ['It stays in the list as leaving until it has lost its vote and its lease.'] : []),
     ...(changed
-      ? [`Revoked ${counted(tokens, 'join token')} and ${counted(keys, 'key')}${keys === 0 ? '.' : ':'}`]
+      ? [`Revoked ${countText(tokens, 'join token')} and ${countText(keys, 'key')}${keys === 0 ? '.' : ':'}`]
       : []),
     ...named.map(({ id, type, principal }) => printable(`  ${id}  ${principal} (${type})`)),
     ...(keys > named.length ? [`  and ${keys - named.length} more, see: n3xctl events`] : []),

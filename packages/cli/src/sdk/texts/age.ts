@@ -26,3 +26,8 @@ export function formatTime(atMs: number): string {
   const twoDigits = (part: number) => String(part).padStart(2, '0');
   return `${local}${offset < 0 ? '-' : '+'}${twoDigits(hours)}:${twoDigits(minutes)}`;
 }
+
+/** A past time with its age: `2026-05-01T14:00:00+02:00 (3h ago)`. */
+export function formatPast(atMs: number, nowMs: number): string {
+  return `${formatTime(atMs)} (${formatAge(atMs, nowMs)} ago)`;
+}

@@ -7,6 +7,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { countText } from '../../base/count-text.ts';
 import { firstFew } from '../../base/first-few.ts';
 import { type BackupCommand, VANISHED_MAX } from '../../machine/backup/commands.ts';
 import { exchangeOf } from '../../machine/backup/in-place.ts';
@@ -420,9 +421,8 @@ function copyStep(begun: StartedJob): Step {
   const rewritten = rewrittenCopies(state, schedule, firstListing, secondListing);
   if (rewritten.length > 0) return { ...failed(rewrittenText(rewritten, copy.target.name)), state: saved };
   const count = madeBy(schedule, secondListing.stored).filter((one) => isOwn(state, one)).length;
-  const backups = count === 1 ? '1 backup' : `${count} backups`;
   return withTemplates(
-    { ...succeeded(`it has ${backups} of ${schedule.name}, and lacks none`), state: saved },
+    { ...succeeded(`it has ${countText(count, 'backup')} of ${schedule.name}, and lacks none`), state: saved },
     results.at(-1),
   );
 }

@@ -2,6 +2,7 @@
  * Applies the commands that start and end the drain of a host, and that record its progress. The leader decides which
  * VM moves when.
  */
+import { countText } from '../../base/count-text.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Drain, isDraining } from '../../model/host/drain.ts';
 import type { Host } from '../../model/host/host.ts';
@@ -15,10 +16,6 @@ import { keepCordon } from '../rollout/cordon.ts';
 import { clip, type Transaction } from '../state/transaction.ts';
 import { done, no, notFound, notMember, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
-
-function vmCountText(count: number): string {
-  return count === 1 ? '1 VM' : `${count} VMs`;
-}
 
 /** Applies `hostDrain`: cordons a host and starts its drain, or changes the parameters of a running one. */
 export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'>): Verdict {
@@ -68,8 +65,8 @@ export function applyHostDrain(tx: Transaction, command: HostCommand<'hostDrain'
   }
   const what =
     mode === 'drain'
-      ? `${vmCountText(onHost)} to be moved off, ${parallel} at a time`
-      : `${vmCountText(onHost)} to be moved off at once`;
+      ? `${countText(onHost, 'VM')} to be moved off, ${parallel} at a time`
+      : `${countText(onHost, 'VM')} to be moved off at once`;
   const reason = mode === 'drain' ? 'Draining' : 'Evacuating';
   tx.event(aboutHost(host), reason, `takes no more VMs; ${what}`, mode === 'drain' ? 'info' : 'warning');
   return done({ ...values, index: drain.index });
@@ -96,7 +93,7 @@ export function applyHostUndrain(tx: Transaction, command: HostCommand<'hostUndr
   cancelDrainMoves(tx, host, `the drain of ${host.name} was ended`);
   tx.put({ ...rest, generation: host.generation + 1 });
   const left = vmsToDrain(tx.state, host).length;
-  const why = drain === undefined ? 'was cordoned' : `was drained with ${vmCountText(left)} left`;
+  const why = drain === undefined ? 'was cordoned' : `was drained with ${countText(left, 'VM')} left`;
   tx.event(aboutHost(host), 'Undrained', `${why}; takes VMs again`);
   return done({ hostId: host.id });
 }
@@ -111,7 +108,8 @@ export function applyHostDrainNote(tx: Transaction, command: HostCommand<'hostDr
   if (before === undefined || before.index !== index || !isDraining(before)) return unchanged();
   const left = vmsToDrain(tx.state, host).length;
   if (outcome === 'drained' && left > 0) {
-    return no(ERROR_CODES.conflict, `host ${host.name} is not empty: ${vmCountText(left)} left`, { name: host.name });
+    const message = `host ${host.name} is not empty: ${countText(left, 'VM')} left`;
+    return no(ERROR_CODES.conflict, message, { name: host.name });
   }
   const [unstarted] = outcome === 'drained' ? unstartedFrom(tx.state, hostId) : [];
   if (unstarted !== undefined) {

@@ -3,6 +3,7 @@
  * which it is out of service to drain and switch to its new system. An aborted rollout is `stopping`, or `returning` if
  * it rolls its hosts back (`back`).
  */
+import { countText } from '../../base/count-text.ts';
 import { ERROR_CODES } from '../../base/errors.ts';
 import { type Host, hostLabels, NIXOS } from '../../model/host/host.ts';
 import type { Labels } from '../../model/names.ts';
@@ -31,10 +32,6 @@ export function aboutRollout({ name }: Pick<Rollout, 'name'>): { kind: 'rollout'
 /** The refusal of a report or step that comes too late. */
 export function movedOn({ name }: Pick<Rollout, 'name'>): Verdict {
   return no(ERROR_CODES.conflict, `rollout ${name} has changed in the meantime`, { name });
-}
-
-function hosts(count: number): string {
-  return count === 1 ? '1 host' : `${count} hosts`;
 }
 
 function hasLabels(host: Host, select: Labels): boolean {
@@ -193,7 +190,7 @@ export function applyRolloutCreate(tx: Transaction, command: RolloutCommand<'rol
   tx.event(
     aboutRollout(rollout),
     plan ? 'Planned' : 'Started',
-    `${hosts(members.length)}: ${listed(members.map((host) => host.name))}`,
+    `${countText(members.length, 'host')}: ${listed(members.map((host) => host.name))}`,
   );
   return done({ name, hosts: members.length });
 }
@@ -308,7 +305,7 @@ export function applyRolloutAction(
       if (state !== 'planned') return wrongState(rollout, 'started');
       // The user has seen which hosts failed to build.
       setState(tx, { ...rollout, accepted: hostsToAccept(tx.state, rollout) }, 'running', '');
-      tx.event(about, 'Started', hosts(rollout.hosts.length));
+      tx.event(about, 'Started', countText(rollout.hosts.length, 'host'));
       return done({ name });
     case 'pause':
       if (state === 'paused') return unchanged({ name });

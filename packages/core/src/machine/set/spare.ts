@@ -2,6 +2,7 @@
  * Decides whether sets can spare members for planned work: a drain, a rebalancing, or the reboot of a rollout. The
  * controllers ask before they propose, `apply` asks again, and users see the same reasons.
  */
+import { countText } from '../../base/count-text.ts';
 import { firstFew } from '../../base/first-few.ts';
 import type { MoveCause } from '../../model/move/move.ts';
 import { isMember, memberName, type VmSet } from '../../model/set/vm-set.ts';
@@ -73,8 +74,7 @@ function blockerOf(state: ClusterState, set: VmSet, stopping: readonly string[],
     stopping.length > set.maxUnavailable
       ? `${firstFew(stopping, 3)} would stop together`
       : `${firstFew(unavailable, 3)} ${unavailable.length === 1 ? 'is' : 'are'} moving or not ready`;
-  const limit = `${set.maxUnavailable} ${set.maxUnavailable === 1 ? 'VM' : 'VMs'}`;
-  const message = `set ${set.name} may have ${limit} unavailable, and ${why}`;
+  const message = `set ${set.name} may have ${countText(set.maxUnavailable, 'VM')} unavailable, and ${why}`;
   return { set: set.name, message, improves: recoveringCount > 0, isStuck: overLimit > recoveringCount };
 }
 
