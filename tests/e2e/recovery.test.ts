@@ -134,7 +134,7 @@ await t.test('the survivor goes on: same id, same VMs, nothing restarted', async
   t.match(two, { phase: 'lost', hostName: 'n2', status: { reason: 'HostLost' } });
   t.match(
     two.status.message,
-    /host n2 was lost when the cluster was recovered: join it again, or remove it with `n3xctl host remove n2`/,
+    /host n2 was lost when the cluster was recovered: join it again, or remove it with `n3xctl host delete n2`/,
   );
   t.match(await n1.hosts(), [{ membership: 'voter' }, { membership: 'lost' }, { membership: 'lost' }]);
   t.equal((await n1.ctl(['vm', 'create', 'after', '--vcpu', '1', '--no-start'])).code, 0, 'it takes writes');

@@ -13,14 +13,14 @@ export const RESTART_TEXT: Readonly<Record<RestartCause | 'restart', string>> = 
 
 export interface Absence {
   readonly code: 'HostLost' | 'HostBehind' | 'HostOff' | 'HostUnreachable';
-  /** Text to follow the name of the host. The failure of a follow may have it, so it is part of the replicated state. */
+  /** Text to follow the name of the host. */
   readonly text: string;
 }
 
 /** The most specific reason why a host that counts as unreachable does so. */
 export function absenceOf({ name, membership, trouble, shutdownIndex }: Host): Absence {
   if (membership === 'lost') {
-    const text = `was lost when the cluster was recovered: join it again, or remove it with \`n3xctl host remove ${name}\``;
+    const text = `was lost when the cluster was recovered: join it again, or remove it with \`n3xctl host delete ${name}\``;
     return { code: 'HostLost', text };
   }
   if (trouble !== undefined) return { code: 'HostBehind', text: TROUBLE_TEXT[trouble] };
