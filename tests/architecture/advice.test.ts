@@ -1,10 +1,10 @@
 /** Every command that a message advises has the flags and arguments of its verb. `tests/e2e/advice.test.ts` runs the common ones. */
 import type { Command, Option } from 'commander';
 import t from 'tap';
+import { flagLabel } from '../../packages/cli/src/sdk/texts/flag-labels.ts';
 import { commandTree } from '../../packages/cli/src/testing/tree.ts';
 import { commandNamed } from '../../packages/cli/src/verbs/spellings.ts';
 import { declarationOf } from '../../packages/cli/src/verbs/verb.ts';
-import { flagLabel } from '../../packages/web/src/parts/flag-labels.ts';
 import { read, sources, withoutComments } from './sources.ts';
 
 const PROGRAM = commandTree();

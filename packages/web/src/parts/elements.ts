@@ -1,10 +1,10 @@
 /** The small building blocks of all pages. Preact writes every string as text, never as HTML. */
 import { formatAge, formatTime } from '@n3x/cli/sdk/texts/age';
+import { flagLabel } from '@n3x/cli/sdk/texts/flag-labels';
 import { type ComponentChild, h } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { useCell } from '../live/cell.ts';
 import { clock } from '../live/connection.ts';
-import { flagLabel } from './flag-labels.ts';
 
 /** Anything that can be drawn. */
 export type View = ComponentChild;
