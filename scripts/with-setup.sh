@@ -158,7 +158,10 @@ if { [ -n "$servers" ] || [ "${N3X_SETUP:-}" = bench ]; } && have apt-get; then
     dpkg -s $package 2>/dev/null | grep -q 'ok installed' || need $package $package
   done
 fi
-if [ "${N3X_SETUP:-}" = bench ]; then have iperf3 || need 'iperf3' iperf3; fi
+if [ "${N3X_SETUP:-}" = bench ]; then
+  have iperf3 || need 'iperf3' iperf3
+  have perf || need 'perf' linux-perf
+fi
 
 apt_install() {
   # shellcheck disable=SC2086 # a list of package names

@@ -30,6 +30,8 @@ import { benchFleet } from './fleet/recovery.ts';
 import { benchFleetRollout } from './fleet/rollout.ts';
 import { benchFolders, benchMillionFiles } from './folders.ts';
 import { benchForecasts } from './forecasts.ts';
+import { benchFilling } from './full-host/filling.ts';
+import { benchQuiet } from './full-host/quiet.ts';
 import { benchGuestLimits } from './guest-limits.ts';
 import { benchGuests } from './guests.ts';
 import { benchHistory } from './history.ts';
@@ -56,6 +58,7 @@ import { benchSimulator } from './simulator.ts';
 import { benchSingleFiles } from './single-files.ts';
 import { benchSnapshots } from './snapshots.ts';
 import { benchStandby } from './standby.ts';
+import { benchStartUp } from './start-up.ts';
 import { benchSwitching } from './switching.ts';
 import { etcdVersion } from './systems/etcd-cluster.ts';
 import { benchTofu } from './tofu.ts';
@@ -102,7 +105,10 @@ const PARTS: Readonly<Record<Part, () => Promise<Figure[]>>> = {
   recorder: benchRecorder,
   images: benchImages,
   live: benchLiveMigrations,
+  quiet: benchQuiet,
+  filling: benchFilling,
   idle: benchIdle,
+  startup: benchStartUp,
   list: onCluster(benchList),
   metrics: benchMetrics,
   names: benchNames,

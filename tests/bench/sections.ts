@@ -76,6 +76,17 @@ export const SECTIONS = {
       "A cluster of three, after a minute without work. Resident memory includes Node's program file, which all Node processes share. Linux counts more of that file if it has read it as a whole, as for a backup.",
     hidden: /to an empty|shares, on n[23]/,
   },
+  quiet: {
+    title: 'Hosts with sleeping VMs, compared with etcd',
+    about:
+      "[Containers with systemd](../internals/lab.md#real-hosts) and microvm.nix's units. Everything on a host counts but its guests: n3xd, its programs and helpers, the fencing watchdog, PID 1 and the journal. The numbers of VMs are those of the cluster. Each VM has a volume and a tap on a VXLAN. Three are Linux guests with qemu-ga. The others are stubs, whose runners sleep instead of starting QEMU, and half of these may fail over. Wake-ups are the context switches of all threads. Each sample lasts a minute, after half a minute of rest, so it may or may not contain a save of the usage history.",
+    needsEtcd: true,
+  },
+  filling: {
+    title: 'Filling and rebooting a host',
+    about:
+      "One such host with stubs, so no guest boots. A start is `vm start --wait`, and its processor time is that of the host until 1.5 s later, without the VMs' own units. Medians of five. New VMs are one set, whose template Nix has built before. Each reboot runs once, and both start the same runners.",
+  },
   idle: {
     title: 'Idle hosts',
     about: 'Three servers and their agents, all real n3xd on one machine.',
@@ -179,6 +190,10 @@ export const SECTIONS = {
     title: 'OpenTofu',
     about:
       'New, stopped VMs over the remote API, as whole commands. Medians of three. tofu starts its provider four times, and creates ten VMs at a time.',
+  },
+  startup: {
+    title: 'Start of n3xctl',
+    about: 'Whole commands of the installed n3xctl, on the socket of one n3xd. Medians of 41 interleaved rounds.',
   },
   list: {
     title: 'n3xctl',
