@@ -62,5 +62,43 @@ t.test('a screen gets nothing that a terminal would answer', async (t) => {
   t.equal(onScreen('a\x1b]Rb\x1b]P1ff0000c'), 'abc', 'the commands for the palette of Linux end by themselves');
   t.equal(onScreen('\x1b[?1049;1004h'), '\x1b[?1049h');
   t.equal(onScreen('\x1b[6\x00n'), '\x00n');
-  t.equal(onScreen('\xc2\xc2\x9b\x9b6n'), '\x9b6n', 'what is left forms no new control');
+});
+
+t.test('the 8-bit form of a control passes in no encoding', async (t) => {
+  t.equal(onScreen('\xc2\x9b6n'), '6n');
+  t.equal(onScreen('\x9b6n\x9a'), '6n');
+  t.equal(onScreen('\xe0\x82\x9b6n\xf0\x80\x82\x9b\xc0\x9b'), '\xe06n\xf0\xc0', 'overlong');
+  t.equal(onScreen('\xc2\xc2\x9b\x9b6n'), '\xc26n', 'what is left forms no new control');
+  t.equal(onScreen('\xc2\x1b[6n\x9b6n'), '\xc26n');
+  t.equal(onScreen('caf\xe9 \xff'), 'caf\xe9 \xff', 'text in Latin-1 stays');
+  const byte = fc.constantFrom(0x07, 0x1b, 0x41, 0x80, 0x82, 0x9b, 0xa0, 0xc0, 0xc2, 0xe0, 0xe2, 0xf0);
+  fc.assert(
+    fc.property(fc.array(byte, { maxLength: 30 }), (bytes) => {
+      const passed = Buffer.from(onScreen(String.fromCharCode(...bytes)), 'latin1');
+      // Decoding keeps only the bytes of whole characters.
+      const text = passed.toString().replaceAll('\ufffd', '');
+      const count = (all: Buffer) => all.filter((one) => one >= 0x80 && one < 0xa0).length;
+      return !/[\x80-\x9f]/.test(text) && count(passed) === count(Buffer.from(text));
+    }),
+  );
+});
+
+t.test('all printable characters pass', async (t) => {
+  fc.assert(
+    fc.property(fc.string({ unit: 'binary' }), (any) => {
+      const bytes = Buffer.from(any.replaceAll(/\p{Cc}/gu, '')).toString('latin1');
+      return onScreen(bytes) === bytes;
+    }),
+  );
+  t.pass();
+});
+
+t.test('a control string ends where a terminal ends it', async (t) => {
+  for (const end of ['\x07', '\x18', '\x1a', '\xc2\x9c', '\x1b\\']) t.equal(onScreen(`\x1b]0;title${end}$ `), '$ ');
+  t.equal(onScreen('\x1b]0;\xe2\x94\x9ctitle\x07$ '), '$ ', 'and not inside a character');
+});
+
+t.test('a screen gets no count that would keep it busy', async (t) => {
+  for (const final of 'ILMSTZb') t.equal(onScreen(`\x1b[2147483647${final}\x1b[0200${final}`), `\x1b[0200${final}`);
+  t.equal(onScreen('\x1b[32766;32766H'), '\x1b[32766;32766H');
 });
