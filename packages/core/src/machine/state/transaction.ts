@@ -230,6 +230,6 @@ export class Rehearsal extends Transaction {
   }
 
   override event(): void {
-    // No rule reads events.
+    // Only migrations read events, and only those of earlier entries.
   }
 }
