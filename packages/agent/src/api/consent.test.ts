@@ -110,6 +110,16 @@ t.test('a new volume hides no files, and ends no failover', async (t) => {
   t.equal(state.vm('db')?.volumes?.length, 2);
 });
 
+t.test('a volume of a deleted VM hides no files of its namesake', async (t) => {
+  const { data, must, cluster, refusal } = await start(t);
+  const uid = data.vm('db');
+  must({ type: 'vmDelete', name: 'db', keepVolumes: true });
+  settle(cluster);
+  data.vm('db', [], { source: { kind: 'inline', volumes: [{ name: 'root', sizeMib: 256, mountPoint: '/' }] } });
+  data.stop('db');
+  t.strictSame(await refusal(`POST volumes/${uid}/attach`, { vm: 'db', mountPoint: '/srv' }), ['FilesHidden']);
+});
+
 t.test('a release deletes no snapshots', async (t) => {
   const { data, refusal } = await start(t);
   data.vm('wiki');

@@ -13,6 +13,7 @@ import type { Note, NoteCode } from '../model/note.ts';
 import type { VmSet } from '../model/set/vm-set.ts';
 import { type Vm, vmVolumes } from '../model/vm/vm.ts';
 import { isDisposable } from '../model/volume/vm-data.ts';
+import { comesFrom } from '../model/volume/volume.ts';
 import { hiddenFileNotes } from './added-volumes.ts';
 import { evacuationNotes } from './host.ts';
 import { keptVolumeNotes, mayHaveVolumes, namesakeNotes } from './kept-volumes.ts';
@@ -91,7 +92,8 @@ function ofAddedVolume(state: ClusterState, command: Of<'volumeCreate' | 'volume
   const isNew = command.type === 'volumeCreate' && !vmVolumes(vm).some(({ name }) => name === command.volume.name);
   const empty = isNew ? namesakeNotes(state, vm.name, command.volume) : [];
   // A volume that returns to its VM hides only what it hid before.
-  const returns = command.type === 'volumeAttach' && state.table('volume').get(command.uid)?.formerVm === vm.name;
+  const attached = command.type === 'volumeAttach' ? state.table('volume').get(command.uid) : undefined;
+  const returns = attached !== undefined && comesFrom(attached, vm.name);
   return (state) => {
     const after = state.vm(vm.name) ?? vm;
     const hidden = returns ? [] : hiddenFileNotes(vm.spec, after.spec);

@@ -24,6 +24,30 @@ class Lab extends DataCluster {
     this.run({ type: 'volumeAttach', uid: back, name: 'db', as: 'data' });
   }
 
+  /** Deletes the VM, and keeps its volumes. */
+  remove(): void {
+    this.settle(1);
+    const { uid, assignment } = this.db;
+    this.run({ type: 'vmDelete', name: 'db', keepVolumes: true });
+    this.run({ type: 'vmRemoved', hostId: 1, name: 'db', uid, epoch: assignment?.epoch ?? 0 });
+  }
+
+  /** Makes a new, stopped `db` with an empty volume `data`. */
+  namesake(): void {
+    this.create('db', { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 100 }] } });
+    this.must(this.assign('db', 1));
+    this.settle();
+    this.stop();
+  }
+
+  /** Like {@link Lab.restore}, with one new snapshot. */
+  restoreNew(as: string): { readonly old: string; readonly restored: string } {
+    const old = this.uid();
+    this.run({ type: 'vmSnapshot', name: 'db', as });
+    this.run({ type: 'vmRestore', name: 'db', snapshot: this.id(as) });
+    return { old, restored: this.uid() };
+  }
+
   /** The names of the snapshots of the VM's volume `data`. */
   names(): string[] {
     const volume = this.db.volumes?.find(({ name }) => name === 'data');
@@ -67,10 +91,44 @@ t.test('they stay while the replaced volume is only read beside its successor', 
 t.test('a deletion hands over the snapshots that have not followed yet', async (t) => {
   const lab = new Lab();
   const { old, restored } = lab.restore();
-  lab.run({ type: 'vmDelete', name: 'db', keepVolumes: true });
-  lab.run({ type: 'vmRemoved', hostId: 1, name: 'db', uid: lab.db.uid, epoch: lab.db.assignment?.epoch ?? 0 });
+  lab.remove();
   lab.create('db', { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 100, from: old }] } });
   t.same(lab.names(), []);
   lab.run({ type: 'volumeDelete', uid: restored });
+  t.same(lab.names(), ALL);
+});
+
+t.test('a deletion hands them to a volume from before several restores too', async (t) => {
+  for (const position of [0, 1]) {
+    const lab = new Lab();
+    const olds = [lab.restore().old, lab.restoreNew('fourth').old];
+    const last = lab.restoreNew('fifth').restored;
+    lab.remove();
+    lab.create('db', { source: { kind: 'inline', volumes: [{ name: 'data', sizeMib: 100, from: olds[position] }] } });
+    lab.run({ type: 'volumeDelete', uid: last });
+    t.same(lab.names(), ['fifth', 'fourth', ...ALL]);
+  }
+});
+
+t.test('a namesake that has undone its own restore gets no snapshots of a deleted VM', async (t) => {
+  const lab = new Lab();
+  const deleted = lab.restore();
+  lab.remove();
+  lab.namesake();
+  const { old, restored } = lab.restoreNew('own');
+  lab.exchange(restored, old);
+  lab.run({ type: 'volumeDelete', uid: deleted.restored });
+  t.same(lab.names(), ['own']);
+});
+
+t.test('a volume of a deleted VM gets the snapshots of that VM, and not of a later one', async (t) => {
+  const lab = new Lab();
+  const { old } = lab.restore();
+  lab.remove();
+  lab.namesake();
+  lab.restoreNew('later');
+  lab.remove();
+  lab.namesake();
+  lab.exchange(lab.uid(), old);
   t.same(lab.names(), ALL);
 });

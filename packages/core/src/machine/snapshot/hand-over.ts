@@ -4,7 +4,7 @@
  * replaced it, or made it.
  */
 import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
-import { lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
+import { createdIndexOf, lineOf, type StoredVolume, type VmVolume } from '../../model/volume/volume.ts';
 import { inForce } from '../in-force.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { snapshotsOf } from './find.ts';
@@ -32,20 +32,32 @@ function wasGivenUp({ line, replaced, deleting, standalone }: StoredVolume): boo
   return line !== undefined && (replaced ?? deleting ?? standalone) === undefined;
 }
 
+/**
+ * Whether `volume` was replaced on the line of `givenUp`. Names cannot tell that once their VM is deleted, because any
+ * later VM may have the same ones.
+ */
+function isOfSameHistory(tx: Transaction, givenUp: StoredVolume, volume: VmVolume): boolean {
+  const line = lineOf(givenUp);
+  const parts = snapshotsOf(tx.state, givenUp).flatMap((snapshot) => snapshot.parts.filter((one) => one.line === line));
+  // A line is named after its first volume. One entry makes a replacement, and the new line of what it replaces.
+  return [line, givenUp.uid, ...parts.map(({ uid }) => uid)].some(
+    (uid) =>
+      uid === volume.uid || (isOldLine(lineOf(volume)) && createdIndexOf(uid) === createdIndexOf(lineOf(volume))),
+  );
+}
+
 /** Call this after the detached volume `back` was attached to the VM `name`. */
 export function takeSnapshotsAlong(tx: Transaction, name: Vm['name'], back: StoredVolume): void {
   if (back.line === undefined || back.formerVm !== name || !inForce(tx.state, HAND_OVER_SINCE)) return;
   const volume = tx.state.vm(name)?.volumes?.find(({ uid }) => uid === back.uid);
+  if (volume === undefined) return;
   // `createdAtMs` is the time at which a volume was detached.
   const [last] = [...tx.state.table('volume').all()]
     .filter((one) => one.formerVm === name && one.vmDeleted === back.vmDeleted)
-    .filter((one) => one.name === volume?.name && wasGivenUp(one))
+    .filter((one) => one.name === volume.name && wasGivenUp(one))
+    .filter((one) => one.vmDeleted !== true || isOfSameHistory(tx, one, volume))
     .sort((a, b) => b.createdAtMs - a.createdAtMs || (a.uid < b.uid ? -1 : 1));
-  if (
-    volume !== undefined &&
-    last !== undefined &&
-    (back.replaced !== undefined || last.createdAtMs >= back.createdAtMs)
-  )
+  if (last !== undefined && (back.replaced !== undefined || last.createdAtMs >= back.createdAtMs))
     handOver(tx, last, volume);
 }
 
@@ -56,5 +68,6 @@ export function takeSnapshotsAlong(tx: Transaction, name: Vm['name'], back: Stor
 export function rescueSnapshots(tx: Transaction, doomed: StoredVolume): void {
   if (!wasGivenUp(doomed) || isOldLine(lineOf(doomed)) || !inForce(tx.state, HAND_OVER_SINCE)) return;
   const volume = vmVolumes(tx.state.vm(doomed.formerVm) ?? {}).find(({ name }) => name === doomed.name);
-  if (volume?.line !== undefined && isOldLine(volume.line)) handOver(tx, doomed, volume);
+  if (volume?.line === undefined || !isOldLine(volume.line)) return;
+  if (doomed.vmDeleted !== true || isOfSameHistory(tx, doomed, volume)) handOver(tx, doomed, volume);
 }
