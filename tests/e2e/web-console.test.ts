@@ -65,5 +65,14 @@ await t.test('a UEFI guest boots after each restart and restore with its console
   t.equal(sent, '\x1b');
   await page.keyboard.type('\necho typed-$((6*7))\n');
   await page.getByText('typed-42').first().waitFor();
+
+  const command = (await page.getByText(/^stty rows \d+ cols \d+$/).textContent()) ?? '';
+  const [, , rows, , columns] = command.split(' ');
+  await page.keyboard.type(`${command}; echo size $(stty size)\n`);
+  await page.getByText(`size ${rows} ${columns}`).first().waitFor();
+  // As programs do that draw on the whole screen, this moves down with a bare LF.
+  await page.keyboard.type("clear; stty -onlcr; printf 'left\\nright%s\\r\\n' 42; stty onlcr\n");
+  const moved = page.getByText(/^\s*right42/).first();
+  t.match(await moved.textContent(), /^\s{4}right42/, 'the cursor keeps its column');
   t.same(errors, []);
 });

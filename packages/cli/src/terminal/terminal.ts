@@ -11,10 +11,10 @@ export interface OutputStream extends Writable {
   readonly columns?: number;
   readonly rows?: number;
 }
-/** Standard input; `setRawMode` is there on a terminal. */
+/** Standard input; `setRawMode` is there on a terminal. With `io`, the terminal adds no CR to a printed LF either. */
 export interface InputStream extends Readable {
   readonly isTTY?: boolean;
-  setRawMode?(raw: boolean): unknown;
+  setRawMode?(mode: boolean | 'io'): unknown;
 }
 
 /** The surroundings of one run. */

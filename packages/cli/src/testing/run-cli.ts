@@ -4,13 +4,15 @@ import { run } from '../program.ts';
 
 /** What one run is given. */
 export interface CliInput {
-  readonly stdin?: PassThrough & { isTTY?: boolean; setRawMode?(raw: boolean): unknown };
+  readonly stdin?: PassThrough & { isTTY?: boolean; setRawMode?(mode: boolean | 'io'): unknown };
   readonly env?: Readonly<Record<string, string>>;
   readonly cwd?: string;
   readonly stderrIsTerminal?: boolean;
   readonly stdoutIsTerminal?: boolean;
   /** The width of a terminal. Default: 80. */
   readonly columns?: number;
+  /** The height of the terminal on standard output. Default: unknown. */
+  readonly rows?: number;
   readonly interrupted?: AbortSignal;
 }
 
@@ -27,16 +29,20 @@ export interface CliRun {
   readonly result: Promise<CliResult>;
 }
 
-function collector(terminal: boolean, columns = 80): { stream: PassThrough & { isTTY?: boolean }; text: () => string } {
+function collector(
+  terminal: boolean,
+  columns = 80,
+  rows?: number,
+): { stream: PassThrough & { isTTY?: boolean }; text: () => string } {
   const chunks: Buffer[] = [];
-  const stream = Object.assign(new PassThrough(), terminal ? { isTTY: true, columns } : {});
+  const stream = Object.assign(new PassThrough(), terminal ? { isTTY: true, columns, ...(rows && { rows }) } : {});
   stream.on('data', (chunk: Buffer) => chunks.push(chunk));
   return { stream, text: () => Buffer.concat(chunks).toString() };
 }
 
 /** Starts a run. */
 export function startCli(argv: readonly string[], input: CliInput = {}): CliRun {
-  const stdout = collector(input.stdoutIsTerminal === true, input.columns);
+  const stdout = collector(input.stdoutIsTerminal === true, input.columns, input.rows);
   const stderr = collector(input.stderrIsTerminal === true, input.columns);
   const output = () => ({ stdout: stdout.text(), stderr: stderr.text() });
   const done = run(argv, {

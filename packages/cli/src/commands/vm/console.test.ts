@@ -9,8 +9,8 @@ t.test('a console carries bytes both ways until Ctrl-]', async (t) => {
     stream.write('login: ');
     stream.on('data', (chunk: Buffer) => stream.write(`<${chunk.toString('latin1')}>`));
   };
-  const raw: boolean[] = [];
-  const stdin = Object.assign(new PassThrough(), { isTTY: true, setRawMode: (on: boolean) => raw.push(on) });
+  const raw: unknown[] = [];
+  const stdin = Object.assign(new PassThrough(), { isTTY: true, setRawMode: (mode: unknown) => raw.push(mode) });
   const run = startCli(['vm', 'console', 'web', '--socket', api.socket], { stdin });
   await until(() => run.output().stdout === 'login: ');
   stdin.write('root\x03');
@@ -19,7 +19,23 @@ t.test('a console carries bytes both ways until Ctrl-]', async (t) => {
   const result = await run.result;
   t.equal(result.code, 0);
   t.equal(result.stderr, 'n3xctl: attached to vm web; Ctrl-] detaches\n\nn3xctl: detached\n');
-  t.same(raw, [true, false], 'the terminal is as it was');
+  t.strictSame(raw, ['io', false], 'the terminal adds no CR meanwhile, and is as it was afterwards');
+});
+
+t.test('a terminal learns how to tell its size, gets no query, and keeps no setting of the guest', async (t) => {
+  const api = await ApiDouble.start(t);
+  const after = async (output: string) => {
+    api.onConsole = (stream) => stream.end(`${output}\x1b[6nend`);
+    const input = { stdoutIsTerminal: true, columns: 132, rows: 43 };
+    const { stdout, stderr } = await runCli(['vm', 'console', 'web', '--socket', api.socket], input);
+    t.match(stderr, /run there: stty rows 43 cols 132\n/);
+    t.ok(stdout.startsWith(`${output}end`));
+    return stdout.slice(`${output}end`.length).split('\x1b');
+  };
+  const inEditor = await after('\x1b[?1049h\x1b[?7;25l\x1b[2;20r\x1b[41m');
+  for (const reset of ['[?1049l', '[?7;25h', '[r', '[m']) t.ok(inEditor.includes(reset), reset);
+  for (const left of ['\x1b[?1049l', '\x1bc'])
+    t.notOk((await after(`\x1b[?1049h${left}`)).includes('[?1049l'), 'which would move the cursor');
 });
 
 t.test('piped input reaches a console, and its end leaves it open', async (t) => {

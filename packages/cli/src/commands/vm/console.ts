@@ -7,6 +7,7 @@ import { Deadline } from '../../sdk/client/deadline.ts';
 import { throwIfRevoked } from '../../sdk/client/revocation.ts';
 import { CONSOLE_INPUT_HEADER, CONSOLE_OTHERS_HEADER, CONSOLE_UPGRADE } from '../../sdk/operations/operations.ts';
 import { printable } from '../../sdk/texts/printable.ts';
+import { LentScreen } from '../../terminal/lent-screen.ts';
 
 /** Ctrl-], which detaches. */
 const ESCAPE = 0x1d;
@@ -18,7 +19,7 @@ type End = 'detached' | 'closed' | 'interrupted' | 'timedOut';
  * in piped input. The console stays open after piped input ends, because the guest's answer comes later.
  */
 export async function attach(context: Context, [name = '']: readonly string[]): Promise<void> {
-  const { stdin, interrupted } = context.terminal;
+  const { stdin, stdout, interrupted } = context.terminal;
   const timeLimit = context.timeoutMs === undefined ? undefined : new Deadline(context.timeoutMs).signal();
   const signal = timeLimit === undefined ? interrupted : AbortSignal.any([interrupted, timeLimit.signal]);
   const options = { params: { name }, signal };
@@ -29,13 +30,20 @@ export async function attach(context: Context, [name = '']: readonly string[]): 
     context.note(`n3xctl: ${input}; Ctrl-] detaches`);
     const others = opened.headers[CONSOLE_OTHERS_HEADER];
     if (others !== undefined) context.note(`n3xctl: you share this console with: ${printable(String(others))}`);
+    if (!readOnly && stdout.rows && stdout.columns)
+      context.note(
+        `n3xctl: to fit the guest to this window, run there: stty rows ${stdout.rows} cols ${stdout.columns}`,
+      );
   }
   const raw = stdin.isTTY === true && stdin.setRawMode !== undefined;
-  if (raw) stdin.setRawMode?.(true);
+  // Programs move the cursor down with a bare LF. A read-only console may come from the journal, whose lines lack the CR.
+  if (raw) stdin.setRawMode?.(readOnly || 'io');
+  const screen = stdout.isTTY === true ? new LentScreen() : undefined;
   let end: End;
   try {
-    end = await relay(context, opened.stream, readOnly, signal, timeLimit?.signal);
+    end = await relay(context, opened.stream, { readOnly, screen }, signal, timeLimit?.signal);
   } finally {
+    if (screen !== undefined) stdout.write(screen.restore());
     if (raw) stdin.setRawMode?.(false);
     stdin.destroy();
     opened.stream.destroy();
@@ -57,7 +65,7 @@ export async function attach(context: Context, [name = '']: readonly string[]): 
 function relay(
   context: Context,
   guestConsole: Duplex,
-  readOnly: boolean,
+  { readOnly, screen }: { readonly readOnly: boolean; readonly screen: LentScreen | undefined },
   signal: AbortSignal,
   timeLimit: AbortSignal | undefined,
 ): Promise<End> {
@@ -84,7 +92,7 @@ function relay(
       }
     };
     guestConsole.on('data', (chunk: Buffer) => {
-      if (stdout.write(chunk)) return;
+      if (stdout.write(screen?.show(chunk) ?? chunk)) return;
       guestConsole.pause();
       stdout.once('drain', () => guestConsole.resume());
     });

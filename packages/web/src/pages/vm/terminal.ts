@@ -4,7 +4,7 @@ import { Terminal } from '@xterm/xterm';
 import { h } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { guestSocket } from '../../api/guest-socket.ts';
-import { badge, box, button, dim, type Tone, type View } from '../../parts/elements.ts';
+import { badge, box, button, code, dim, type Tone, type View } from '../../parts/elements.ts';
 
 /** Maximum number of bytes in one frame. A paste may be longer. */
 const FRAME_BYTES_MAX = 16_384;
@@ -28,6 +28,8 @@ function attach(terminal: Terminal, name: string, show: (state: State) => void):
   // The server says whether the console takes `input`, and which `others` use it.
   const socket = guestSocket('openVmConsole', name, ({ input, others, error }) => {
     terminal.options.disableStdin = input !== true;
+    // Programs move the cursor down with a bare LF. A read-only console may come from the journal, whose lines lack the CR.
+    terminal.options.convertEol = input !== true;
     if (error !== undefined) closeReason = error.message;
     else if (input && others) show(['busy', 'shared', `You share this console with: ${others}. Ctrl-] leaves it.`]);
     else if (input) show(['good', 'connected', 'Press Enter for a prompt. Ctrl-] leaves the console.']);
@@ -57,6 +59,7 @@ export function Console({ name }: { name: string }): View {
   const ref = useRef<HTMLDivElement>(null);
   const [[tone, word, hint], setState] = useState<State>(['busy', 'connecting', '']);
   const [attempt, setAttempt] = useState(0);
+  const [size, setSize] = useState<string>();
   useEffect(() => {
     if (ref.current === null) return undefined;
     const terminal = new Terminal({
@@ -64,7 +67,6 @@ export function Console({ name }: { name: string }): View {
       fontSize: 13,
       scrollback: 5000,
       screenReaderMode: true,
-      convertEol: true,
       theme: { background: '#101216', foreground: '#d9dde5' },
       // A guest's output must not become a link.
       linkHandler: { activate: () => undefined },
@@ -78,7 +80,10 @@ export function Console({ name }: { name: string }): View {
       if (leaves) document.querySelector<HTMLElement>('.tabs [aria-current=page]')?.focus();
       return !leaves;
     });
-    const resizeObserver = new ResizeObserver(() => fit.fit());
+    const resizeObserver = new ResizeObserver(() => {
+      fit.fit();
+      setSize(`rows ${terminal.rows} cols ${terminal.cols}`);
+    });
     resizeObserver.observe(ref.current);
     terminal.focus();
     const detach = attach(terminal, name, setState);
@@ -94,6 +99,10 @@ export function Console({ name }: { name: string }): View {
       { class: 'toolbar', role: 'status' },
       badge(tone, word),
       dim(hint),
+      // A serial line carries no size, and the guest cannot ask for it.
+      (word === 'connected' || word === 'shared') &&
+        size &&
+        dim('To fit the guest to this window, run ', code(`stty ${size}`)),
       tone === 'bad' && button('Connect again', () => setAttempt(attempt + 1)),
     ),
     box('screen console', h('div', { ref })),
