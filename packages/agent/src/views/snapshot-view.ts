@@ -132,6 +132,7 @@ export function replacedView(state: ClusterState, volume: StoredVolume): Replace
     uid,
     name,
     vm: formerVm,
+    ...(volume.vmDeleted && { vmDeleted: true }),
     host: place?.host ?? null,
     by,
     afterMs,

@@ -98,8 +98,8 @@ export function replicaFields(replicas: ReplicasView | undefined, paint: Paint, 
 }
 
 /** What a replaced volume holds: `data of web, written after 12:03:10`. */
-export function replacedText({ name, vm, afterMs }: ReplacedView, nowMs: number): string {
-  return `${name} of ${vm}, written after ${clockText(afterMs, nowMs)}`;
+export function replacedText({ name, vm, vmDeleted, afterMs }: ReplacedView, nowMs: number): string {
+  return `${name} of ${vmDeleted ? 'the deleted VM ' : ''}${vm}, written after ${clockText(afterMs, nowMs)}`;
 }
 
 /**

@@ -49,6 +49,8 @@ export const replacedViewSchema = z.object({
   uid: z.string(),
   name: z.string(),
   vm: z.string(),
+  /** Set if that VM is gone, so that a VM of this name is another one. */
+  vmDeleted: z.literal(true).optional(),
   host: z.string().nullable(),
   by: z.enum(['failover', 'restore']),
   afterMs: z.number(),

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { guarded } from '@n3x/agent/access/test-access';
-import { withData } from '@n3x/agent/access/test-data';
+import { settle, withData } from '@n3x/agent/access/test-data';
 import t, { type Test } from 'tap';
 import { runCli, startCli } from '../../testing/run-cli.ts';
 
@@ -346,4 +346,17 @@ t.test('an export keeps a file that exists', async (t) => {
   t.equal(data.state.index, index, 'no job has started');
   t.match(await ctl(`vm export nobody ${file} --force`), { code: 3 });
   t.equal(await readFile(file, 'utf8'), 'the only copy');
+});
+
+t.test('the replaced volume of a deleted VM is not called data of its namesake', async (t) => {
+  const { lab, data, ctl } = await setUp(t);
+  data.vm('web');
+  const snapshot = data.snapshot('web', 'old');
+  data.stop('web');
+  lab.must({ type: 'vmRestore', name: 'web', snapshot });
+  lab.must({ type: 'vmDelete', name: 'web', keepVolumes: true });
+  settle(lab.cluster);
+  data.vm('web');
+  for (const line of ['volume list', 'host show n1'])
+    t.match((await ctl(line)).stdout, /data of the deleted VM web, written after/, line);
 });
