@@ -58,7 +58,7 @@ await t.test('the daemon of a host is killed and not started again', async (t) =
   t.ok((await processOf(db)) && !(await isFrozen(db)), 'what stays runs on there');
   t.match(await n1.vm('db'), { hostName: 'n3', phase: 'lost' });
   const { stdout } = await n1.ctl(['events', '--kind', 'vm', '--lines', '50']);
-  t.match(stdout, /FailedOver: its lease on n3 has run out: it waits for another host/);
+  t.match(stdout, /LeaseEnded: its lease on n3 has run out: it waits for another host.*FailedOver: from n3 to n[12]/s);
 });
 
 await t.test('the host comes back: it keeps what stayed, and nothing of what moved', async (t) => {

@@ -154,7 +154,7 @@ await t.test('a single host freezes nothing, until a second one has joined', asy
       return !(await isFrozen(first)) && (await host.vm('solo')).phase === 'running';
     });
   }
-  t.notMatch((await host.ctl(['events', '--kind', 'vm', '--name', 'solo'])).stdout, /FailedOver/);
+  t.notMatch((await host.ctl(['events', '--kind', 'vm', '--name', 'solo'])).stdout, /LeaseEnded|FailedOver/);
   t.notMatch(await host.log(), '"action":"stop"');
   t.equal((await host.vm('solo')).status.pid, first, 'with the same process');
 });

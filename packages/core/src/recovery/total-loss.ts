@@ -65,6 +65,7 @@ function awaitBackup(tx: Transaction, spare: Spare, vm: Vm): void {
   const {
     takenFrom: _t,
     leaseEndedAtMs: _l,
+    failsOverFrom: _f,
     replication: _r,
     standbyHosts: _s,
     stoppedOn: _o,

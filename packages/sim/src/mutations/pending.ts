@@ -23,8 +23,8 @@ export const PENDING_MUTATIONS: readonly Mutation[] = [
     replace: 'startSmaller(tx, name, verdict)) || verdict;',
   }),
   bug('failover-drops-pending', 'a VM loses its pending changes with its host', PENDING, {
-    find: '{ ...unsettleVolumes(rest), assignment: null, ...taken },',
-    replace: '{ ...unsettleVolumes(rest), pending: undefined, assignment: null, ...taken },',
+    find: '{ ...unsettleVolumes(rest), assignment: null, ...taken,',
+    replace: '{ ...unsettleVolumes(rest), pending: undefined, assignment: null, ...taken,',
   }),
   bug('fenced-after-lease', 'a VM may fail over after the first step of its fence', PENDING, {
     find: 'else if (fenceChange.isWatched === true) turnOn(tx, vm);',

@@ -146,11 +146,12 @@ export class LoopMeter {
   changed(changes: readonly ObjectChange[], loop: MeteredLoop): void {
     this.commits.endThrough(loop.state.index, this.#nowMs());
     if (loop.status.role !== 'leader') return;
-    for (const { object } of changes) {
+    for (const { object, before } of changes) {
+      const hadHost = before?.kind === 'vm' && before.assignment !== null;
+      if (hadHost && object?.kind === 'vm' && object.leaseEndedAtMs !== undefined) this.counts.failovers++;
       if (object?.kind !== 'event' || object.about.kind !== 'vm') continue;
       if (object.reason === 'Assigned') this.placements.placed++;
       else if (UNPLACEABLE_REASONS.has(object.reason)) this.placements.unplaceable++;
-      else if (object.reason === 'FailedOver') this.counts.failovers++;
     }
   }
 

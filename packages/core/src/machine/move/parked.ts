@@ -52,7 +52,7 @@ export function vmsToDrain(state: ClusterState, { id, reachable }: Host): Vm[] {
  * any process of the VM that is left.
  */
 export function unparked(vm: Vm, host: Host, index: number): Vm {
-  const { takenFrom: _taken, leaseEndedAtMs: _ended, formerGraceSeconds: _grace, ...rest } = vm;
+  const { takenFrom: _taken, leaseEndedAtMs: _ended, failsOverFrom: _from, formerGraceSeconds: _grace, ...rest } = vm;
   const place = { hostId: host.id, host: host.name, since: index };
   const volumes = vm.volumes?.map((volume) => (volume.created ? volume : { ...volume, place }));
   return { ...rest, ...(volumes && { volumes }), assignment: { hostId: host.id, epoch: index } };

@@ -42,7 +42,12 @@ export function assign(
   // Reusing the VM's former epoch lets a process that is frozen on this host resume.
   const epoch = formerEpoch(vm, host.id) ?? tx.index;
   // Drop the traces of a failover. With a new epoch no old process can resume, so its grace period is dropped too.
-  const { takenFrom: _, leaseEndedAtMs: _ended, ...free } = epoch === tx.index ? withoutFormerGrace(vm) : vm;
+  const {
+    takenFrom: _,
+    leaseEndedAtMs: _ended,
+    failsOverFrom,
+    ...free
+  } = epoch === tx.index ? withoutFormerGrace(vm) : vm;
   tx.putVmStatus(
     {
       ...placeVolumes(tx, free, host),
@@ -52,6 +57,8 @@ export function assign(
     { ...vm.status, phase: 'building', reason: 'Assigned', message: `assigned to ${host.name}${messageSuffix}` },
   );
   tx.event({ kind: 'vm', name: vm.name }, 'Assigned', `assigned to ${host.name}${messageSuffix}`);
+  if (failsOverFrom !== undefined && failsOverFrom !== host.name && vm.power === 'running')
+    tx.event({ kind: 'vm', name: vm.name }, 'FailedOver', `from ${failsOverFrom} to ${host.name}`);
   return done({ hostId: host.id, epoch });
 }
 

@@ -113,3 +113,25 @@ t.test('figures of leases that do not go together are refused', (t) => {
   t.equal(cluster.state.cluster?.longestLeaseMs, 10_110);
   t.end();
 });
+
+t.test('a VM has failed over only once it has another host', async (t) => {
+  const told = (nextHostId?: number, commandFormat = 9) => {
+    const { cluster, command } = lab();
+    const { state } = cluster;
+    if (state.cluster !== undefined) state.put({ ...state.cluster, commandFormat });
+    const since = cluster.apply({ type: 'hostReachable', hostId: 2, reachable: false }).index;
+    cluster.apply(command);
+    cluster.apply({ type: 'hostReachable', hostId: 2, reachable: true });
+    if (nextHostId !== undefined) {
+      cluster.assign('web', nextHostId);
+      t.equal(state.vm('web')?.failsOverFrom, undefined);
+    }
+    return [...state.events()].flatMap(({ index, about, reason }) =>
+      index > since && about.kind === 'vm' ? reason : [],
+    );
+  };
+  t.same(told(), ['LeaseEnded']);
+  t.same(told(1), ['LeaseEnded', 'Assigned', 'FailedOver']);
+  t.same(told(2), ['LeaseEnded', 'Assigned'], 'its own host is back');
+  t.same(told(1, 8), ['FailedOver', 'Assigned'], 'the rule of the last release');
+});

@@ -8,6 +8,7 @@ import { withoutMove } from '../../model/move/move.ts';
 import { takenFrom } from '../../model/vm/frozen.ts';
 import { isFenced, isWatched, type Vm, vmVolumes, withoutProcess } from '../../model/vm/vm.ts';
 import { isHostBound } from '../../model/volume/vm-data.ts';
+import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import type { ClusterState } from '../state/state.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -25,10 +26,10 @@ function waitText(state: ClusterState, vm: Vm, from: string): string {
   return `it waits for ${from} before it loses writes`;
 }
 
-/**
- * Takes a VM off the host named `from`, where it no longer runs. `isPlanned` says that the host was shut down cleanly.
- */
-function unassignLostVm(tx: Transaction, vm: Vm, from: string, isPlanned: boolean): void {
+/** Takes a VM off its host, where it no longer runs. */
+function unassignLostVm(tx: Transaction, vm: Vm, host: Host | undefined, hostId: number): void {
+  const from = host?.name ?? `host ${hostId}`;
+  const isPlanned = host?.guestsOff === true;
   const about = { kind: 'vm', name: vm.name } as const;
   if (vm.deleting) {
     removeVm(tx, vm);
@@ -48,11 +49,13 @@ function unassignLostVm(tx: Transaction, vm: Vm, from: string, isPlanned: boolea
   const former = isWatched(vm) ? takenFrom(vm) : undefined;
   const { vcpu, memoryMib } = tx.state.indexes.of(vm.assignment?.hostId ?? NONE);
   const taken = { ...(former && { takenFrom: { ...former, load: { vcpu, memoryMib } } }), leaseEndedAtMs: tx.atMs };
+  // For a host that still counts as reachable, `forecast/hindsight.ts` takes `FailedOver` as the first sign of its loss.
+  const isToldLater = inForce(tx.state, 9) && host?.reachable !== true;
   tx.putVmStatus(
-    { ...unsettleVolumes(rest), assignment: null, ...taken },
+    { ...unsettleVolumes(rest), assignment: null, ...taken, ...(isToldLater && shouldRun && { failsOverFrom: from }) },
     { ...status, phase: shouldRun ? 'pending' : 'stopped', reason: 'HostLost', message },
   );
-  tx.event(about, 'FailedOver', message, isPlanned ? 'info' : 'warning');
+  tx.event(about, isToldLater ? 'LeaseEnded' : 'FailedOver', message, isPlanned ? 'info' : 'warning');
 }
 
 /**
@@ -93,10 +96,6 @@ export function applyVmFailover(tx: Transaction, command: VmCommand<'vmFailover'
   if (command.graceSeconds !== undefined && command.graceSeconds < graceSecondsOf(vm, host ?? {})) {
     return no(ERROR_CODES.conflict, `VM ${name} has a longer grace period now, and may still be running`, { name });
   }
-  unassignLostVm(tx, vm, hostName(host, hostId), host?.guestsOff === true);
+  unassignLostVm(tx, vm, host, hostId);
   return done();
-}
-
-function hostName(host: Host | undefined, hostId: number): string {
-  return host?.name ?? `host ${hostId}`;
 }

@@ -391,6 +391,8 @@ export const vmSchema = z.strictObject({
     .optional(),
   /** Wall clock of the failover in `takenFrom`, until it gets a host. Its guest has written nothing since. */
   leaseEndedAtMs: z.number().optional(),
+  /** The name of the host that it has lost, while the event `FailedOver` is still to come. */
+  failsOverFrom: z.string().optional(),
   /** Its previous, longer host-loss grace, which may still apply to the running process; see `machine/vm/grace.ts`. */
   formerGraceSeconds: z.int().min(1).optional(),
   /**
