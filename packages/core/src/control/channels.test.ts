@@ -145,3 +145,33 @@ t.test('a paused cluster sends only tests, and its warnings once it goes on', as
   lab.run(600);
   t.same(lab.told().slice(1), [BEGAN]);
 });
+
+/** The codes and messages that a channel gets when n3 goes away with its VM `web`. */
+function toldOfLoss(before: (lab: NotifyCluster) => void): string[] {
+  const lab = new NotifyCluster();
+  lab.create('web');
+  lab.assign('web', 3);
+  before(lab);
+  reach(lab, false, 70);
+  return lab.sent.flatMap(({ notices }) => notices.map(({ warning }) => `${warning?.code}: ${warning?.message}`));
+}
+
+t.test('a host that goes as it has announced loses no VM', async (t) => {
+  const codes = (before: (lab: NotifyCluster) => void) => toldOfLoss(before).map((line) => line.split(':')[0]);
+  const restart = { type: 'hostRestarting', hostId: 3, bootId: 'b' } as const;
+  t.same(
+    codes(() => undefined),
+    ['HostUnreachable', 'VmLost'],
+  );
+  t.same(
+    codes((lab) => lab.apply({ ...restart, cause: 'shutdown' })),
+    ['HostOff'],
+  );
+  t.same(
+    codes((lab) => lab.apply(restart)),
+    [],
+  );
+  const overdue = (lab: NotifyCluster) =>
+    lab.apply({ type: 'hostRestartOver', hostId: 3, index: lab.apply(restart).index, cause: 'overdue' });
+  t.same(codes(overdue), ['HostUnreachable', 'VmLost']);
+});

@@ -88,6 +88,13 @@ function availabilityProblem(host: Host): [WarningCode, string] | undefined {
   return [code, `${name} ${text}`];
 }
 
+/** Whether a host is away as it has announced. Its VMs are then not lost, and the host's own warning stands for them. */
+function isAwayAsPlanned(host: Host | undefined): boolean {
+  if (host === undefined || (host.shutdownIndex ?? host.restarting) === undefined) return false;
+  const [code = 'HostOff'] = availabilityProblem(host) ?? [];
+  return code === 'HostOff';
+}
+
 /**
  * Returns a message about the VMs and volumes that are on a host's disks, but missing from the cluster's state after a
  * recovery.
@@ -367,8 +374,9 @@ function isNeedlesslyEmulated(state: ClusterState, { spec, status, assignment }:
 
 /** The warnings about a VM at the wall-clock time `wallMs`. */
 export function vmWarnings(state: ClusterState, vm: Vm, wallMs: number): Warning[] {
-  const { phase, reason, message, sinceMs } = effectiveStatus(vm, state.host(vm.assignment?.hostId));
-  const code = PHASE_CODES[phase];
+  const ownHost = state.host(vm.assignment?.hostId);
+  const { phase, reason, message, sinceMs } = effectiveStatus(vm, ownHost);
+  const code = phase === 'lost' && isAwayAsPlanned(ownHost) ? undefined : PHASE_CODES[phase];
   const found: Warning[] = [];
   if (code !== undefined) found.push({ ...warning(vm, 'state', code, message || `it is ${phase}`), sinceMs });
   const differs = differingVolumes(vm);
