@@ -175,3 +175,16 @@ t.test('a host that goes as it has announced loses no VM', async (t) => {
     lab.apply({ type: 'hostRestartOver', hostId: 3, index: lab.apply(restart).index, cause: 'overdue' });
   t.same(codes(overdue), ['HostUnreachable', 'VmLost']);
 });
+
+t.test('the message about a lost host says where and when its VMs start', async (t) => {
+  const [host, vm] = toldOfLoss(() => undefined);
+  t.match(host, /^HostUnreachable: the leader cannot reach n3\. web starts on n[12] at \d\d:\d\d:\d\d UTC$/);
+  t.match(vm, /^VmLost: host n3 is unreachable; .*\. web starts on n[12] at /);
+  const [many] = toldOfLoss((lab) => {
+    for (const name of ['a', 'b', 'c', 'd']) {
+      lab.create(name, { failover: 'stay' });
+      lab.assign(name, 3);
+    }
+  });
+  t.match(many, /UTC\. a waits for n3\. b waits for n3\. `n3xctl cluster status` has its other VMs$/);
+});

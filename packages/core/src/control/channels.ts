@@ -8,9 +8,10 @@ import { type BackoffLimits, backoffDelay } from '../base/backoff.ts';
 import { latestAttempt } from '../machine/channel/kind.ts';
 import { secretServers } from '../machine/secret/readers.ts';
 import type { ClusterState } from '../machine/state/state.ts';
+import { clip } from '../machine/state/transaction.ts';
 import { UNDELAYED_CODES } from '../machine/warning/losses.ts';
 import { generalWarnings, vmWarnings } from '../machine/warning/warnings.ts';
-import { type Channel, hasTest } from '../model/channel/channel.ts';
+import { type Channel, hasTest, NOTICE_TEXT_MAX } from '../model/channel/channel.ts';
 import { isPaused } from '../model/cluster/cluster.ts';
 import type { Warning } from '../model/warning/warning.ts';
 import type { Decision, LeaderView } from './decision.ts';
@@ -30,6 +31,9 @@ const SCAN_MAX_MS = 5_000;
 const VMS_PER_CALL = 500;
 
 type View = Pick<LeaderView, 'selfId' | 'wallMs'>;
+
+/** Completes the messages of warnings that begin. The situations do that, which stand above the controllers. */
+type Complete = (state: ClusterState, warnings: readonly Warning[], view: View) => Warning[];
 
 /** What the leader remembers of one channel. */
 interface ChannelMemory {
@@ -77,6 +81,11 @@ export class ChannelControl {
   /** The scan in progress, with the name of its next VM. */
   #scan: { readonly found: Warning[]; from: string } | undefined;
   #scanStartMs = Number.NEGATIVE_INFINITY;
+  readonly #complete: Complete;
+
+  constructor(complete: Complete) {
+    this.#complete = complete;
+  }
 
   /** The next decisions. `nowMs` is monotonic. */
   plan(state: ClusterState, nowMs: number, view: View): Decision[] {
@@ -98,10 +107,14 @@ export class ChannelControl {
       const decisions: Decision[] = [];
       const changes = found && memory.warnings.look(state, channel, found, nowMs);
       if (changes !== undefined && changes.began.length + changes.ended.length > 0) {
+        const began = this.#complete(state, changes.began, view).map((warning) => ({
+          ...warning,
+          message: clip(warning.message, NOTICE_TEXT_MAX),
+        }));
         decisions.push({
           type: 'command',
           key: `channelNote/${name}`,
-          command: { type: 'channelNote', name, ...changes },
+          command: { type: 'channelNote', name, began, ended: changes.ended },
         });
       }
       if ((paused ? hasTest(queue) : queue.length > 0) && nowMs - memory.stepMs >= pauseMs(channel)) {

@@ -4,10 +4,9 @@
  */
 import { backoffDelay } from '../base/backoff.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { clip } from '../machine/state/transaction.ts';
 import { UNDELAYED_CODES } from '../machine/warning/losses.ts';
 import { foldWarnings, warningKey } from '../machine/warning/warnings.ts';
-import { type Channel, NOTICE_TEXT_MAX, NOTICES_MAX } from '../model/channel/channel.ts';
+import { type Channel, NOTICES_MAX } from '../model/channel/channel.ts';
 import type { Warning } from '../model/warning/warning.ts';
 
 /**
@@ -59,10 +58,7 @@ export class LastingWarnings {
       const keptMs = seen.openings === 0 ? afterMs : 2 * QUIET_FACTOR_MAX * afterMs;
       if (!seen.isOpen && nowMs - (seen.goneMs ?? nowMs) >= keptMs) this.#seen.delete(key);
     }
-    const began = due
-      .filter(({ key }) => !open.has(key))
-      .slice(0, NOTICES_MAX - open.size)
-      .map((warning) => ({ ...warning, message: clip(warning.message, NOTICE_TEXT_MAX) }));
+    const began = due.filter(({ key }) => !open.has(key)).slice(0, NOTICES_MAX - open.size);
     return { began, ended: [...open].filter((key) => hasEnded(this.#entryFor(key, nowMs))) };
   }
 

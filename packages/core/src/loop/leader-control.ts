@@ -23,6 +23,7 @@ import { UnreachableSince } from '../control/unreachable-since.ts';
 import type { Leases } from '../lease/leases.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import type { ConfState, LogIndex, NodeId } from '../raft/types.ts';
+import { withNextSteps } from '../situation/notices.ts';
 import type { Consensus } from './consensus.ts';
 import type { LoopOptions } from './options.ts';
 import type { Overload } from './overload.ts';
@@ -86,7 +87,7 @@ export class LeaderControl {
       new ImageControl(),
       new BackupControl(),
       new StandbyControl(),
-      new ChannelControl(),
+      new ChannelControl(withNextSteps),
       this.#arrivals,
     ];
   }

@@ -3,6 +3,7 @@ import { ChannelControl } from '../../control/channels.ts';
 import { ChannelWorker } from '../../host/channels/worker.ts';
 import type { Channel } from '../../model/channel/channel.ts';
 import type { NotifyAction } from '../../ports/notify.ts';
+import { withNextSteps } from '../../situation/notices.ts';
 import type { Command } from '../command.ts';
 import type { CommandResult } from '../command-result.ts';
 import { SAMPLE_START_MS, SampleCluster } from '../sample.ts';
@@ -20,7 +21,7 @@ export class NotifyCluster extends SampleCluster {
   answer: (sent: Sent) => string | undefined | null = () => undefined;
   /** Ends the last attempt that has no answer. */
   finish: () => void = () => undefined;
-  #leader = { selfId: 1, control: new ChannelControl() };
+  #leader = { selfId: 1, control: new ChannelControl(withNextSteps) };
   readonly #workers = [1, 2, 3].map((id) => this.#worker(id));
 
   constructor() {
@@ -65,7 +66,7 @@ export class NotifyCluster extends SampleCluster {
 
   /** Another host leads, and knows only the state. */
   lead(selfId: number): void {
-    this.#leader = { selfId, control: new ChannelControl() };
+    this.#leader = { selfId, control: new ChannelControl(withNextSteps) };
   }
 
   /** Lets time pass. */
