@@ -2,6 +2,7 @@
 
 import type { HostView } from '@n3x/core/api/schemas';
 import { hardwareFields } from '@n3x/core/model/host/hardware-text';
+import { contactSinceMs } from '@n3x/core/model/host/missed';
 import { hostShapeText } from '@n3x/core/model/host/shaping-text';
 import { blockedText } from '@n3x/core/model/network/bridge-text';
 import { networkProblemText } from '@n3x/core/model/network/network-problem';
@@ -42,7 +43,7 @@ function stateText(host: HostView, paint: Paint): string {
 function sinceText(host: HostView, paint: Paint, nowMs: number): string {
   const state = stateText(host, paint);
   const reachability = host.reachable ? paint('good', 'up') : paint('bad', 'unreachable');
-  return `${state === reachability ? '' : `${state}, `}${reachability} for ${formatAge(host.reachableSinceMs, nowMs)}`;
+  return `${state === reachability ? '' : `${state}, `}${reachability} for ${formatAge(contactSinceMs(host), nowMs)}`;
 }
 
 /** A host's role in the Raft group. */
@@ -138,7 +139,7 @@ function columns(paint: Paint, nowMs: number): Column<HostView>[] {
     { head: 'RESERVED', cell: (host) => resourcesCell(host.reserved) },
     { head: 'DISK', cell: diskText },
     { head: 'AGE', cell: (host) => formatAge(host.createdAtMs, nowMs) },
-    { head: 'SINCE', wide: true, cell: (host) => formatAge(host.reachableSinceMs, nowMs) },
+    { head: 'SINCE', wide: true, cell: (host) => formatAge(contactSinceMs(host), nowMs) },
     { head: 'SYSTEM', wide: true, cell: (host) => host.facts?.system ?? '-' },
     { head: 'FEATURES', wide: true, cell: (host) => printable(host.facts?.features.join(', ') ?? '') || '-' },
     { head: 'FENCE', wide: true, cell: (host) => fenceWord(host, paint) },

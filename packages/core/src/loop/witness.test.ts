@@ -3,6 +3,7 @@ import { DataCluster } from '../machine/snapshot/test-cluster.ts';
 import { warningsOf } from '../machine/warning/warnings.ts';
 import { inOrderOfTime } from '../model/event.ts';
 import type { ObservedVm } from '../ports/driver.ts';
+import { situationOfVm } from '../situation/situations.ts';
 import { Witness } from './witness.ts';
 
 /** The witness of a host that has had a quorum in term 0. The cluster applies entries in term 1. */
@@ -96,4 +97,48 @@ t.test('a freeze that ends with the process has no thaw', async (t) => {
   const report = tick(12, true);
   if (report) lab.must(lab.apply(report));
   t.same(told(), ['5 vm Frozen']);
+});
+
+/** n1 dies with `db`, and the quorum is gone for ten minutes. Returns the times that n2 tells, in s after n1's death. */
+function lostWithQuorum(before?: (lab: DataCluster) => void, after?: (lab: DataCluster) => void) {
+  const lab = new DataCluster({ failover: 'restart', maxLossSeconds: 60 });
+  const { witness, tick } = witnessOf(lab, 2);
+  const diedMs = lab.wallMs;
+  before?.(lab);
+  tick(200, true);
+  witness.stream(1, false);
+  tick(200, false);
+  lab.wallMs += 600_000;
+  const report = tick(800, true);
+  if (report) lab.must(lab.apply(report));
+  after?.(lab);
+  const { restarting } = lab.state.host(1) ?? {};
+  if (restarting)
+    lab.must(lab.apply({ type: 'hostRestartOver', hostId: 1, index: restarting.index, cause: 'overdue' }));
+  lab.wallMs += 4_000;
+  lab.lose();
+  const { sinceMs = 0 } = situationOfVm(lab.state, lab.db, { name: 'n2', leaderId: 2, wallMs: lab.wallMs }) ?? {};
+  const failover = { type: 'vmUseReplica', name: 'db', snapshot: lab.all('replica').at(-1)?.id ?? '' } as const;
+  const needsConsent = !lab.apply(failover).ok;
+  lab.must(lab.apply({ ...failover, acceptLoss: true }));
+  const secondsOf = (atMs = 0) => Math.round((atMs - diedMs) / 1000);
+  const warned = (wanted: string) =>
+    secondsOf(warningsOf(lab.state, lab.wallMs).find(({ code }) => code === wanted)?.sinceMs);
+  return {
+    began: secondsOf(sinceMs),
+    warned: warned('HostUnreachable'),
+    lostUntil: warned('WritesLost'),
+    needsConsent,
+  };
+}
+
+t.test('a host that was lost with the quorum is down since then, and so are its writes', async (t) => {
+  t.same(lostWithQuorum(), { began: 0, warned: 0, lostUntil: 6, needsConsent: true });
+  const longLease = (lab: DataCluster) =>
+    lab.must(lab.apply({ type: 'hostRestarting', hostId: 1, bootId: 'b', cause: 'quorum' }));
+  t.has(lostWithQuorum(longLease), { began: 0, lostUntil: 604 }, 'its guest may have run on a longer lease');
+  const later = (lab: DataCluster) => {
+    lab.wallMs += 20_000;
+  };
+  t.has(lostWithQuorum(undefined, later), { began: 624, lostUntil: 624 }, 'it came back just after the quorum');
 });

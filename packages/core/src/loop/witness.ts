@@ -179,6 +179,7 @@ export class Witness {
         term: this.#quorumTerm ?? term,
         isSinceStart: this.#quorumTerm === undefined,
         isPlanned: isAnnounced(state),
+        ...(state.hostIds('restarting').size > 0 && { hasLongLeases: true }),
         lostIds: voters.flatMap(({ id, reachable }) => (reachable ? [] : id)),
         absences,
       },

@@ -5,6 +5,7 @@ import { NONE } from '../base/none.ts';
 import type { ClusterState } from '../machine/state/state.ts';
 import { absenceOf, RESTART_TEXT } from '../model/host/absence.ts';
 import type { Host } from '../model/host/host.ts';
+import { contactSinceMs } from '../model/host/missed.ts';
 import { isFenced } from '../model/vm/vm.ts';
 
 /** What the answering host knows beside the state. Without a leader, the state must show what that host sees itself. */
@@ -20,14 +21,14 @@ export type Cause = Pick<Situation, 'code' | 'severity' | 'fact' | 'sinceMs'>;
 
 /** Why a host does not run its VMs, or soon will not. Undefined while it does. */
 export function causeOf(host: Host, { name: self, leaderId }: Standpoint): Cause | undefined {
-  const { name, membership, reachable, restarting, reachableSinceMs: sinceMs } = host;
+  const { name, membership, reachable, restarting } = host;
   if (membership === 'joining' || (reachable && membership !== 'lost')) return undefined;
   const { code, text } = absenceOf(host);
   const cause = (code: string, severity: Cause['severity'], text: string): Cause => ({
     code,
     severity,
     fact: `${name} ${text}`,
-    sinceMs,
+    sinceMs: contactSinceMs(host),
   });
   if (code === 'HostOff') return cause(code, 'warning', text);
   if (code !== 'HostUnreachable') return cause(code, 'error', code === 'HostLost' ? 'is lost' : 'does not keep up');

@@ -1,6 +1,7 @@
 /** `host delete`: removes a lost host from the cluster, after a warning about the data that is lost with it. */
 import { ERROR_CODES } from '@n3x/core/base/errors';
 import { firstFew } from '@n3x/core/base/first-few';
+import { contactSinceMs } from '@n3x/core/model/host/missed';
 import { agree } from '../../invocation/consent.ts';
 import type { Context } from '../../invocation/context.ts';
 import { CommandFailure } from '../../output/error-report.ts';
@@ -50,7 +51,7 @@ async function removalWarning(context: Context, name: string, force: boolean): P
   const vms = items.filter((vm) => vm.hostName === name).map((vm) => vm.name);
   const reachability = host.reachable
     ? 'It is up'
-    : `It has been unreachable for ${formatAge(host.reachableSinceMs, Date.now())}`;
+    : `It has been unreachable for ${formatAge(contactSinceMs(host), Date.now())}`;
   const vmsText =
     vms.length === 0 ? 'It has no VMs.' : `Its VMs and their disks are lost with it: ${firstFew(vms, SHOWN_VMS)}.`;
   const powerOffAdvice = 'Make sure that the machine is off: otherwise its VMs keep running there, unmanaged.';

@@ -273,6 +273,7 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
     const { isOff: _, ...drain } = rest.drain;
     rest.drain = drain;
   }
+  if (reachable) delete rest.missed;
   const reachableSinceMs = host.reachable === reachable ? host.reachableSinceMs : tx.atMs;
   tx.put({ ...rest, reachable, reachableSinceMs, ...outageFields });
   if (reachable)

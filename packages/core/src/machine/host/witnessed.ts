@@ -3,6 +3,7 @@ import { firstFew } from '../../base/first-few.ts';
 import { utcText } from '../../base/utc-text.ts';
 import { roughDuration } from '../../model/duration.ts';
 import type { Host } from '../../model/host/host.ts';
+import { leaderLimitMs, leaseTimingOf } from '../../model/host/lease-timing.ts';
 import type { Sighting } from '../../model/host/witness.ts';
 import { FROZEN } from '../../model/vm/frozen.ts';
 import { aboutHost, aboutVm } from '../about.ts';
@@ -28,6 +29,16 @@ function spanText({ fromMs, untilMs }: Sighting, atLeast = ''): string {
   return `for ${atLeast}${lengthText(fromMs, untilMs)}, from ${utcText(fromMs)} UTC`;
 }
 
+/** Notes since when a host has been away that was not back with the quorum. */
+function noteMissed(tx: Transaction, host: Host, fromMs: number, outage: Outage): void {
+  // With a quorum, the leader has heard it, whatever the witness saw.
+  const sinceMs = Math.max(fromMs, outage.fromMs);
+  const { settings, longestLeaseMs = 0 } = tx.state.cluster ?? {};
+  const leaseEndMs = sinceMs + Math.max(leaderLimitMs(leaseTimingOf(settings)), longestLeaseMs);
+  const isLeaseKnown = !outage.isSinceStart && outage.hasLongLeases === undefined;
+  tx.put({ ...host, missed: { sinceMs, outageEndMs: outage.untilMs, ...(isLeaseKnown && { leaseEndMs }) } });
+}
+
 function recordOutage(tx: Transaction, { name: witness }: Host, cluster: string, outage: Outage): void {
   const about = { kind: 'cluster', name: cluster } as const;
   const absent = new Set(outage.lostIds.flatMap((id) => tx.state.host(id)?.name ?? []));
@@ -36,7 +47,8 @@ function recordOutage(tx: Transaction, { name: witness }: Host, cluster: string,
     if (host === undefined) continue;
     absent.add(host.name);
     tx.event(aboutHost(host), 'HostAway', `${witness} has no connection to it`, 'info', fromMs);
-    if (untilMs !== undefined)
+    if (untilMs === undefined) noteMissed(tx, host, fromMs, outage);
+    else
       tx.event(
         aboutHost(host),
         'HostBack',

@@ -10,7 +10,7 @@ import type { Renumbering } from './renumbering.ts';
 type JoinedField =
   | ('kind' | 'id' | 'name' | 'uid' | 'generation' | 'modifiedIndex' | 'createdAtMs' | 'peerId' | 'rekeyIndex')
   | ('addresses' | 'settings' | 'vcpuOvercommit' | 'facts' | 'membership' | 'mergeTicket' | 'awaited' | 'netboot')
-  | ('removed' | 'reachable' | 'trouble' | 'inOutage' | 'reachableSinceMs' | 'drain' | 'restarting')
+  | ('removed' | 'reachable' | 'trouble' | 'missed' | 'inOutage' | 'reachableSinceMs' | 'drain' | 'restarting')
   | ('shutdownIndex' | 'guestsOff' | 'divergence' | 'refusal' | 'witnessed' | 'machineBootId' | 'shape' | 'unmetNeeds');
 
 type BroughtFields = { readonly [Field in Exclude<keyof Host, JoinedField>]: Host[Field] };

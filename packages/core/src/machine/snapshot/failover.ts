@@ -33,7 +33,7 @@ import { failureProblem, roomProblem, volatileProblem } from '../volume/room.ts'
 import type { SnapshotCommand } from './commands.ts';
 import { snapshotsOf } from './find.ts';
 import { type Wait, waitForHost, wallAge } from './patience.ts';
-import { dataHostId, fullSinceMs, lossMs, newestReplica, type Replica } from './replicas.ts';
+import { dataHostId, fullSinceMs, lossMs, newestReplica, type Replica, witnessedLossMs } from './replicas.ts';
 import { type Replacement, replacements, storeReplacedAndFetch, withReplaced } from './restore.ts';
 
 /** Why a host cannot hold replicas of a VM, as text to follow its name; undefined when it can. */
@@ -204,18 +204,19 @@ export function applyVmUseReplica(tx: Transaction, command: SnapshotCommand<'vmU
   const status = withoutProcess(vm.status);
   const phase = vm.power === 'running' ? 'pending' : 'stopped';
   const unassigned = tx.putVmStatus({ ...withReplaced(vm, replaced), assignment: null }, { ...status, phase });
+  const lostMs = witnessedLossMs(tx.state, vm, snapshot, choice.lossMs);
   // `untilMs` is the time of the last write that may be lost. It stays between the snapshot and now.
   const lostWrites = choice.lossMs > 0 && {
-    untilMs: Math.min(snapshot.atMs + choice.lossMs, Math.max(snapshot.atMs, tx.atMs)),
+    untilMs: Math.min(snapshot.atMs + lostMs, Math.max(snapshot.atMs, tx.atMs)),
   };
   const kept = storeReplacedAndFetch(tx, name, replaced, { by: 'failover', snapshot, ...lostWrites });
-  const age = choice.lossMs === 0 ? 'has all its data' : `is ${roughDuration(choice.lossMs)} old`;
+  const age = choice.lossMs === 0 ? 'has all its data' : `is ${roughDuration(lostMs)} old`;
   const keptText = kept.length === 0 ? '' : `; its old volumes stay on ${from} as ${kept.join(', ')}`;
   const message = `continues on ${host.name} from a replica that ${age}${keptText}`;
   tx.event({ kind: 'vm', name }, 'ContinuesFromReplica', message, 'warning');
   const assigned = assign(tx, entry.cluster, unassigned, host, ', with its replica', { maker: 'replica' });
   assert(assigned.ok, `${host.name} takes ${name}, since it was found to fit`);
-  return done({ hostId: host.id, lossMs: choice.lossMs, kept: kept.join(',') });
+  return done({ hostId: host.id, lossMs: lostMs, kept: kept.join(',') });
 }
 
 /** Applies `vmReplicate`, which records the hosts that the leader has chosen for a VM's replicas. */

@@ -4,12 +4,14 @@
  */
 
 import type { Host } from '../../model/host/host.ts';
+import { missedInOutage } from '../../model/host/missed.ts';
 import type { Snapshot } from '../../model/snapshot/snapshot.ts';
-import { type Vm, vmVolumes } from '../../model/vm/vm.ts';
+import { isFenced, type Vm, vmVolumes } from '../../model/vm/vm.ts';
 import { INTERVAL_MIN_SECONDS } from '../../model/volume/protection.ts';
 import { hasSharedFolder } from '../../model/volume/vm-data.ts';
 import { lineOf } from '../../model/volume/volume.ts';
 import type { ClusterState } from '../state/state.ts';
+import { graceSecondsOf } from '../vm/grace.ts';
 import { holdersOf, snapshotsOf } from './find.ts';
 
 /** How often a VM is replicated, and to how many other hosts. */
@@ -96,6 +98,19 @@ export function newestReplica(state: ClusterState, vm: Vm): Replica | undefined 
 /** Whether the VM has been stopped ever since the snapshot was requested. `of` is the VM's state at that request. */
 export function isUnchangedSince(vm: Vm, { of }: Snapshot): boolean {
   return of?.stopped === true && of.uid === vm.uid && of.generation === vm.generation;
+}
+
+/**
+ * The loss that users are told of afterwards. It is less than `atMostMs`, from {@link lossMs}, if the VM's lease has ended
+ * without a quorum.
+ */
+export function witnessedLossMs(state: ClusterState, vm: Vm, snapshot: Snapshot, atMostMs: number): number {
+  const host = state.host(dataHostId(vm));
+  const leaseEndMs = host && missedInOutage(host)?.leaseEndMs;
+  if (leaseEndMs === undefined || !isFenced(vm.spec)) return atMostMs;
+  const witnessedMs = Math.round(leaseEndMs + graceSecondsOf(vm, {}) * 1000 - snapshot.atMs);
+  // A later replica proves the witness wrong.
+  return witnessedMs > 0 ? Math.min(witnessedMs, atMostMs) : atMostMs;
 }
 
 /** Returns how many ms of writes a VM would lose at most if it continued from the snapshot at `wallMs`. */

@@ -3,6 +3,7 @@
 import { DEVICE_MISSING, usedDevices } from '../../model/device/device-uses.ts';
 import { absenceOf, RESTART_TEXT } from '../../model/host/absence.ts';
 import type { Host } from '../../model/host/host.ts';
+import { contactSinceMs } from '../../model/host/missed.ts';
 import { NO_ROOM } from '../../model/placement/reservation.ts';
 import { COLLIDES } from '../../model/vm/claims.ts';
 import { isFenced, type Vm, type VmPhase, type VmStatus } from '../../model/vm/vm.ts';
@@ -31,7 +32,7 @@ export function effectiveStatus(vm: Vm, host: Host | undefined): VmStatus {
     phase: 'lost',
     reason: 'HostLost',
     message: host?.guestsOff === true ? `${who} ${lossText}` : `${who} ${lossText}; last seen ${vm.status.phase}`,
-    sinceMs: host === undefined ? vm.status.sinceMs : Math.max(host.reachableSinceMs, vm.status.sinceMs),
+    sinceMs: host === undefined ? vm.status.sinceMs : Math.max(contactSinceMs(host), vm.status.sinceMs),
   };
 }
 

@@ -12,6 +12,7 @@ import { outageWaitSeconds } from '../../model/cluster/outage.ts';
 import { DEVICE_MISSING } from '../../model/device/device-uses.ts';
 import { absenceOf } from '../../model/host/absence.ts';
 import { type Host, hasKvm } from '../../model/host/host.ts';
+import { contactSinceMs } from '../../model/host/missed.ts';
 import { hostShapeText } from '../../model/host/shaping-text.ts';
 import { shortageText } from '../../model/host/space.ts';
 import type { Image } from '../../model/image/image.ts';
@@ -154,9 +155,9 @@ function* networkWarnings(host: Host): Generator<Warning> {
 }
 
 function* hostWarnings(host: Host): Generator<Warning> {
-  const { drain, facts, shape, reachableSinceMs: sinceMs } = host;
+  const { drain, facts, shape } = host;
   const absence = availabilityProblem(host);
-  if (absence !== undefined) yield { ...warning(host, 'state', ...absence), sinceMs };
+  if (absence !== undefined) yield { ...warning(host, 'state', ...absence), sinceMs: contactSinceMs(host) };
   if (host.divergence !== undefined) {
     const { problem, remedy } = divergenceAdvice(host);
     const differs = warning(host, 'divergence', 'StateDiffers', `${problem}: run \`${remedy}\``);

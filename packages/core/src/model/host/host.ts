@@ -30,7 +30,7 @@ import { qemuFactsSchema } from './qemu.ts';
 import { restartingSchema } from './restarting.ts';
 import { hostShapeSchema } from './shaping.ts';
 import { SHORTAGES_MAX, shortageSchema } from './space.ts';
-import { witnessedSchema } from './witness.ts';
+import { missedSchema, witnessedSchema } from './witness.ts';
 
 /** Maximum number of microVMs, and of volumes, that a host names in `unrecorded`. */
 export const UNRECORDED_MAX = 64;
@@ -267,6 +267,8 @@ export const hostSchema = z.strictObject({
   /** Set while a command of its workers or controllers keeps being refused. */
   refusal: refusalSchema.optional(),
   witnessed: witnessedSchema.optional(),
+  /** Read it with `missedInOutage`. */
+  missed: missedSchema.optional(),
   /** The last boot of its machine that the history knows. */
   machineBootId: z.string().max(64).optional(),
   /** How other hosts switch its power. Absent until a user sets it. */

@@ -19,6 +19,8 @@ export const sightingSchema = z.discriminatedUnion('type', [
     isSinceStart: z.boolean(),
     /** A voter had announced a shutdown or a restart. */
     isPlanned: z.boolean(),
+    /** A host had a longer lease, so its VMs may have run on. */
+    hasLongLeases: z.literal(true).optional(),
     /** The voters whose absence the log had already. */
     lostIds: z.array(z.int().min(1)).max(SIGHTINGS_MAX),
     /** The times without a connection to another host. One without an end has outlasted the outage. */
@@ -38,6 +40,14 @@ export const sightingSchema = z.discriminatedUnion('type', [
   }),
 ]);
 export type Sighting = z.infer<typeof sightingSchema>;
+
+/** A host's absence that has outlasted an outage. The log could not learn of it before `outageEndMs`. */
+export const missedSchema = z.strictObject({
+  sinceMs: z.number(),
+  outageEndMs: z.number(),
+  /** The end of its last lease, if the witness can tell. */
+  leaseEndMs: z.number().optional(),
+});
 
 /** How many sightings of one run of a daemon the log has. */
 export const witnessedSchema = z.strictObject({ bootId: z.string().min(1).max(64), count: z.int().min(0) });
