@@ -163,3 +163,17 @@ t.test('two hosts that shut down while the vote moves stay until one of them vot
   cluster.members([1], [2]);
   t.same(waiting(), []);
 });
+
+t.test('a restart without VMs is announced too, and is no loss of the host unless it takes too long', async (t) => {
+  const { cluster, restart, proposed, run } = lab();
+  cluster.join('n2');
+  restart.ask(2_000);
+  t.equal(run(2_000, false), 'waiting');
+  const [index = 0] = proposed.map((command) => cluster.apply(command).index);
+  t.same([run(2_100, false), run(2_200, false)], ['waiting', 'unneeded']);
+  const told = () => [...cluster.state.events(index)].map(({ reason, severity }) => `${severity} ${reason}`);
+  cluster.apply({ type: 'hostReachable', hostId: 1, reachable: false });
+  t.same(told(), ['info Restarting', 'info HostAway']);
+  cluster.apply({ type: 'hostRestartOver', hostId: 1, index, cause: 'overdue' });
+  t.same(told().slice(2), ['warning RestartOverdue', 'warning HostLost']);
+});

@@ -165,7 +165,10 @@ export class RestartLease {
     }
     const isShutdown = cause === 'shutdown';
     const allowsRestartLease = cause === undefined && restartLimits(state.cluster?.settings) !== undefined;
-    const isUseful = (isNeeded && lease.untilMs > nowMs) || (current && this.#othersNeedTime(situation));
+    // Without fenced VMs, the request only tells the other hosts that this is no crash.
+    const isAnnouncement = !isNeeded && state.hostCount > 1;
+    const isUseful =
+      (isNeeded && lease.untilMs > nowMs) || (current && (isAnnouncement || this.#othersNeedTime(situation)));
     const isPromised = state.host(this.#hostId)?.restarting?.bootId === id;
     if (isPromised || isShutdown || (allowsRestartLease && isUseful)) this.#requestOrAccept(request, situation);
     else this.#state = 'unneeded';

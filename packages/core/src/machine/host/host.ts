@@ -11,6 +11,7 @@ import type { Cluster } from '../../model/cluster/cluster.ts';
 import { type Host, type HostFacts, hostLabels, SET_ASIDE_MAX } from '../../model/host/host.ts';
 import { TROUBLE_TEXT } from '../../model/host/host-trouble-text.ts';
 import { holderLimitMs, leaderLimitMs, leaseTimingOf } from '../../model/host/lease-timing.ts';
+import { isDaemonRestart } from '../../model/host/restarting.ts';
 import { LABELS_MAX, type Labels } from '../../model/names.ts';
 import { poolFailure, poolHealth } from '../../model/volume/pool.ts';
 import { setAsideText } from '../../model/volume/set-aside-text.ts';
@@ -281,6 +282,8 @@ export function applyHostReachable(tx: Transaction, command: HostCommand<'hostRe
   else if (trouble !== undefined) tx.event(aboutHost(host), 'HostBehind', TROUBLE_TEXT[trouble], 'warning');
   else if (host.guestsOff === true || (host.shutdownIndex !== undefined && inForce(tx.state, 9)))
     tx.event(aboutHost(host), 'HostOff', 'has shut down');
+  else if (isDaemonRestart(host.restarting) && inForce(tx.state, 9))
+    tx.event(aboutHost(host), 'HostAway', 'is restarting n3xd');
   else tx.event(aboutHost(host), 'HostLost', 'the leader cannot reach it', 'warning');
   return done();
 }

@@ -5,9 +5,10 @@
 
 import { ERROR_CODES } from '../../base/errors.ts';
 import { restartLimits } from '../../model/host/restart-lease.ts';
-import type { RestartCause } from '../../model/host/restarting.ts';
+import { isDaemonRestart, type RestartCause } from '../../model/host/restarting.ts';
 import { isWatched } from '../../model/vm/vm.ts';
 import { aboutHost } from '../about.ts';
+import { inForce } from '../in-force.ts';
 import type { Entry } from '../kind.ts';
 import { stopWaitSeconds } from '../start-order/graph.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -110,6 +111,8 @@ export function applyHostRestartOver(
   else {
     const message = `n3xd was not back within ${secondsText(restarting.waitMs)}, and its extended lease has expired`;
     tx.event(aboutHost(host), 'RestartOverdue', message, 'warning');
+    if (!host.reachable && isDaemonRestart(restarting) && inForce(tx.state, 9))
+      tx.event(aboutHost(host), 'HostLost', 'the leader cannot reach it', 'warning');
   }
   return done();
 }

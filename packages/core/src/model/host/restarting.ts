@@ -47,3 +47,8 @@ export const restartingSchema = z.strictObject({
 });
 /** A host's restart. */
 export type Restarting = z.infer<typeof restartingSchema>;
+
+/** Whether the host itself has announced a restart of n3xd alone. */
+export function isDaemonRestart(restarting: Restarting | undefined): boolean {
+  return restarting?.bootId !== undefined && restarting.cause === undefined;
+}
