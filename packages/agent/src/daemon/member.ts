@@ -13,7 +13,7 @@ import { mayServe, peersFor } from '@n3x/core/host/vm/store-paths';
 import { RESTART_WAIT_MS, shouldKeepWaiting } from '@n3x/core/lease/restart-lease';
 import { joinedLater } from '@n3x/core/loop/exclusion';
 import { HAND_OVER_MS } from '@n3x/core/loop/hand-over';
-import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
+import { DEFAULT_LOOP_OPTIONS, type LoopOptions } from '@n3x/core/loop/options';
 import type { HostFacts, HostSettings } from '@n3x/core/model/host/host';
 import { hasKvm } from '@n3x/core/model/host/host';
 import type { HostPaths } from '@n3x/core/model/host/paths';
@@ -36,6 +36,7 @@ import type { SendOwnRequest } from '../base/own-request.ts';
 import type { Pace } from '../base/pace.ts';
 import type { AgentConfig } from '../config/config.ts';
 import { DeployDriver } from '../deploy/deploy-driver.ts';
+import { formerFreezes } from '../drivers/fence/former-freezes.ts';
 import { NeedsDriver } from '../drivers/needs/needs-driver.ts';
 import { removeShaping, shapingPort } from '../drivers/network/host-shaping.ts';
 import { NetworkDriver } from '../drivers/network/network-driver.ts';
@@ -170,7 +171,7 @@ export class Member {
     components: MemberComponents & {
       readonly recorder: ChangeRecorder;
       readonly netboot: BootServer | undefined;
-      readonly machineBootId: string;
+      readonly boot: Pick<LoopOptions, 'machineBootId' | 'formerFreezes'>;
     },
     membership: ClusterMembership,
     stored: StoredState,
@@ -258,7 +259,7 @@ export class Member {
         ...config.raft,
         hostId: membership.hostId,
         bootId: randomBytes(6).toString('hex'),
-        machineBootId: components.machineBootId,
+        ...components.boot,
         bootstrapPeers: membership.peers,
         ...(fencedUntilMs === undefined ? {} : { fencedUntilMs }),
       },
@@ -452,11 +453,15 @@ export class Member {
     });
     // The boot server calls its callback only after it has started, and by then the member below exists.
     const netboot = await createBootServer(components, membership.hostId, () => newMember);
-    const machineBootId = await bootId();
+    const freezes = await formerFreezes(components.config.microvm.stateDir).catch((error: unknown) => {
+      journal.log('warn', 'fence.notesUnread', { message: String(error) });
+      return [];
+    });
+    const boot = { machineBootId: await bootId(), formerFreezes: freezes };
     // From here to the start of the loop, nothing may wait for I/O: messages would arrive too early.
     await transport.start();
     const newMember: Member = new Member(
-      { ...components, recorder, netboot, machineBootId },
+      { ...components, recorder, netboot, boot },
       membership,
       stored,
       transport,

@@ -5,6 +5,7 @@
 import { COMMAND_FORMATS } from '../machine/command.ts';
 import type { FormatRange } from '../machine/format-range.ts';
 import { DIRECT_HOSTS } from '../model/cluster/outage.ts';
+import type { FormerFreeze } from '../model/host/witness.ts';
 import type { PeerAddress } from '../ports/transport.ts';
 import type { CompactionOptions } from './compaction.ts';
 
@@ -25,6 +26,8 @@ export interface LoopOptions extends CompactionOptions {
   readonly isTwin?: boolean;
   /** The kernel's id of this boot of the machine. Without it, the history has no boots. */
   readonly machineBootId?: string;
+  /** The freezes that no thaw has ended, as this run has found them at its start. */
+  readonly formerFreezes?: readonly FormerFreeze[];
   /** Members known from the answer to a join, until the replicated state arrives. */
   readonly bootstrapPeers: readonly PeerAddress[];
   /** Length of a tick in ms. */

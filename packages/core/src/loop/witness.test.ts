@@ -142,3 +142,35 @@ t.test('a host that was lost with the quorum is down since then, and so are its 
   };
   t.has(lostWithQuorum(undefined, later), { began: 624, lostUntil: 624 }, 'it came back just after the quorum');
 });
+
+t.test('a freeze that a reboot has ended is told once, although its note stays', async (t) => {
+  const lab = new DataCluster();
+  const fromMs = lab.wallMs + 5_000;
+  const formerFreezes = [
+    { name: 'db', fromMs },
+    { name: 'db', fromMs: lab.db.createdAtMs - 1 },
+    { name: 'No VM', fromMs },
+  ];
+  lab.wallMs += 60_000;
+  const told = ['a', 'b', 'c'].map((id) => {
+    const witness = new Witness({
+      hostId: 1,
+      bootId: id,
+      machineBootId: id,
+      formerFreezes,
+      electionTicks: 10,
+      tickMs: 50,
+    });
+    const report = witness.tick({
+      state: lab.state,
+      bootMs: 9,
+      wallMs: lab.wallMs,
+      term: 1,
+      hasQuorum: true,
+      isCurrent: true,
+    });
+    if (report) lab.must(lab.apply(report));
+    return [...lab.state.events()].flatMap(({ reason, atMs }) => (reason === 'Frozen' ? atMs : []));
+  });
+  t.same(told, [[], [fromMs], [fromMs]]);
+});

@@ -6,7 +6,7 @@ import { CONTROL_OPTIONS } from '../control/decision.ts';
 import type { Command } from '../machine/command.ts';
 import { inForce } from '../machine/in-force.ts';
 import type { ClusterState } from '../machine/state/state.ts';
-import { SIGHTINGS_MAX, type Sighting } from '../model/host/witness.ts';
+import { FORMER_FREEZES_MAX, type FormerFreeze, SIGHTINGS_MAX, type Sighting } from '../model/host/witness.ts';
 import type { ObservedVm } from '../ports/driver.ts';
 import type { NodeId } from '../raft/types.ts';
 import type { LoopOptions } from './options.ts';
@@ -68,6 +68,7 @@ export class Witness {
   readonly #outageMinMs: number;
   /** Undefined once the state has it, or it waits for its report. */
   #machineBootId: string | undefined;
+  readonly #formerFreezes: readonly FormerFreeze[];
   #startedMs: number | undefined;
   #nowMs = 0;
   /** The last term with a quorum. Undefined if this run has had none. */
@@ -83,9 +84,12 @@ export class Witness {
   /** How many sightings of this run the log has. */
   #reportedCount = 0;
 
-  constructor(options: Pick<LoopOptions, 'hostId' | 'bootId' | 'machineBootId' | 'electionTicks' | 'tickMs'>) {
+  constructor(
+    options: Pick<LoopOptions, 'hostId' | 'bootId' | 'machineBootId' | 'formerFreezes' | 'electionTicks' | 'tickMs'>,
+  ) {
     const { hostId, bootId, machineBootId, electionTicks, tickMs } = options;
     this.#machineBootId = machineBootId;
+    this.#formerFreezes = options.formerFreezes ?? [];
     this.#outageMinMs = CONTROL_OPTIONS.lostAfterMs + ELECTION_ROUNDS * electionTicks * tickMs;
     this.#hostId = hostId;
     this.#bootId = bootId;
@@ -155,8 +159,11 @@ export class Witness {
     const self = state.host(this.#hostId);
     if (self === undefined || !inForce(state, 9)) return;
     this.#machineBootId = undefined;
-    if (self.machineBootId !== machineBootId)
-      this.#add({ sighting: { type: 'boot', fromMs: atMs, untilMs: atMs, machineBootId } });
+    if (self.machineBootId === machineBootId) return;
+    const freezes = this.#formerFreezes.filter(({ name }) => state.vm(name) !== undefined).slice(0, FORMER_FREEZES_MAX);
+    this.#add({
+      sighting: { type: 'boot', fromMs: atMs, untilMs: atMs, machineBootId, ...(freezes.length > 0 && { freezes }) },
+    });
   }
 
   #add(waiting: Waiting): void {

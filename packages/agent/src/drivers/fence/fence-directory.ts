@@ -57,7 +57,7 @@ const WATCHDOG_FILE = 'switch';
 const LISTS = ['units', 'processes', 'spared', 'freezes'] as const;
 /** Where the watchdog notes the processes that it has frozen: in its directory, and as a link next to the VM. */
 const FROZEN = 'frozen';
-const FROZEN_LINK = 'switch-froze';
+export const FROZEN_LINK = 'switch-froze';
 
 /** Time limit in ms for a thaw. */
 const THAW_TIMEOUT_MS = 10_000;

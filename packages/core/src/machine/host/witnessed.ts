@@ -4,8 +4,9 @@ import { utcText } from '../../base/utc-text.ts';
 import { roughDuration } from '../../model/duration.ts';
 import type { Host } from '../../model/host/host.ts';
 import { leaderLimitMs, leaseTimingOf } from '../../model/host/lease-timing.ts';
-import type { Sighting } from '../../model/host/witness.ts';
+import type { FormerFreeze, Sighting } from '../../model/host/witness.ts';
 import { FROZEN } from '../../model/vm/frozen.ts';
+import type { Vm } from '../../model/vm/vm.ts';
 import { aboutHost, aboutVm } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import type { Transaction } from '../state/transaction.ts';
@@ -17,6 +18,8 @@ import type { HostCommand } from './commands.ts';
 export const QUORUM_LOST = 'QuorumLost';
 /** Up to this many ms, a length is given in seconds. */
 const EXACT_MS = 600_000;
+/** Two reports of one freeze differ by less than this many ms. */
+const SAME_FREEZE_MS = 2_000;
 
 type Outage = Extract<Sighting, { type: 'outage' }>;
 
@@ -63,11 +66,15 @@ function recordOutage(tx: Transaction, { name: witness }: Host, cluster: string,
   tx.event(about, 'QuorumBack', 'it has a quorum again', 'info', outage.untilMs);
 }
 
+/** A confined host speaks only for its own VMs. */
+function speaksFor(tx: Transaction, { id }: Host, vm: Vm): boolean {
+  return vm.assignment?.hostId === id || !isConfined(tx.state, id);
+}
+
 function recordFreeze(tx: Transaction, host: Host, freeze: Extract<Sighting, { type: 'freeze' }>): void {
   const { name, uid, fromMs, untilMs, isThawed } = freeze;
   const vm = tx.state.vm(name);
-  // A confined host speaks only for its own VMs.
-  const isAboutVm = vm?.uid === uid && (vm.assignment?.hostId === host.id || !isConfined(tx.state, host.id));
+  const isAboutVm = vm?.uid === uid && speaksFor(tx, host, vm);
   const about = isAboutVm ? aboutVm(name) : aboutHost(host);
   const who = isAboutVm ? 'it' : `VM ${name}`;
   const message = `${who} was frozen ${spanText(freeze)}, because ${host.name} had no lease`;
@@ -75,10 +82,25 @@ function recordFreeze(tx: Transaction, host: Host, freeze: Extract<Sighting, { t
   if (isThawed) tx.event(about, 'Thawed', `${who} resumes after ${lengthText(fromMs, untilMs)}`, 'info', untilMs);
 }
 
+/** The note of a freeze stays on disk, so this records only what the history reaches back to, and lacks. */
+function recordFormerFreezes(tx: Transaction, host: Host, freezes: readonly FormerFreeze[]): void {
+  const events = [...tx.state.events()];
+  const oldestMs = events[0]?.recordedAtMs ?? events[0]?.atMs ?? 0;
+  const known = events.filter(({ reason }) => reason === FROZEN);
+  for (const { name, fromMs } of freezes) {
+    const vm = tx.state.vm(name);
+    if (vm === undefined || !speaksFor(tx, host, vm) || fromMs < Math.max(oldestMs, vm.createdAtMs)) continue;
+    if (known.some(({ about, atMs }) => about.name === name && Math.abs(atMs - fromMs) < SAME_FREEZE_MS)) continue;
+    const message = `it was frozen from ${utcText(fromMs)} UTC, because ${host.name} had no lease, and did not resume before that host went down`;
+    tx.event(aboutVm(name), FROZEN, message, 'warning', fromMs);
+  }
+}
+
 /** After a power cut of all hosts, this may be all that tells of it. The first report only names the present boot. */
-function recordBoot(tx: Transaction, host: Host, atMs: number): void {
-  if (host.machineBootId !== undefined)
-    tx.event(aboutHost(host), 'Booted', 'was off or has rebooted, which has ended its guests', 'info', atMs);
+function recordBoot(tx: Transaction, host: Host, { fromMs, freezes }: Extract<Sighting, { type: 'boot' }>): void {
+  if (host.machineBootId === undefined) return;
+  if (freezes !== undefined) recordFormerFreezes(tx, host, freezes);
+  tx.event(aboutHost(host), 'Booted', 'was off or has rebooted, which has ended its guests', 'info', fromMs);
 }
 
 /** Applies `hostWitnessed`. Each sighting counts once, and each outage once for all hosts. */
@@ -97,7 +119,7 @@ export function applyHostWitnessed(
   tx.put({ ...host, witnessed, ...(machineBootId !== undefined && { machineBootId }) });
   for (const sighting of fresh) {
     if (sighting.type === 'freeze') recordFreeze(tx, host, sighting);
-    else if (sighting.type === 'boot') recordBoot(tx, host, sighting.fromMs);
+    else if (sighting.type === 'boot') recordBoot(tx, host, sighting);
     else if (isConfined(tx.state, hostId))
       tx.event(aboutHost(host), 'NoLeader', `it knew no leader ${spanText(sighting)}`, 'info', sighting.fromMs);
     // A leader that has lost its quorum steps down, so the end of an outage has a later term.

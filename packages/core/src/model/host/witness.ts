@@ -8,6 +8,13 @@ export const SIGHTINGS_MAX = 64;
 /** Times of the reporting host's wall clock. */
 const span = { fromMs: z.int().min(0), untilMs: z.int().min(0) };
 
+/** Maximum number of freezes that are reported with a boot. */
+export const FORMER_FREEZES_MAX = 256;
+
+const formerFreezeSchema = z.strictObject({ name: vmNameSchema, fromMs: span.fromMs });
+/** A freeze that the fencing watchdog has noted on disk. */
+export type FormerFreeze = z.infer<typeof formerFreezeSchema>;
+
 export const sightingSchema = z.discriminatedUnion('type', [
   /** The host knew no leader with a quorum, and no leader has missed the host meanwhile. */
   z.strictObject({
@@ -29,7 +36,13 @@ export const sightingSchema = z.discriminatedUnion('type', [
       .max(SIGHTINGS_MAX),
   }),
   /** n3xd has started for the first time since this boot of the machine. */
-  z.strictObject({ type: z.literal('boot'), ...span, machineBootId: z.string().max(64) }),
+  z.strictObject({
+    type: z.literal('boot'),
+    ...span,
+    machineBootId: z.string().max(64),
+    /** The freezes of earlier boots that no thaw has ended. The log may have them already. */
+    freezes: z.array(formerFreezeSchema).max(FORMER_FREEZES_MAX).optional(),
+  }),
   /** The fencing watchdog froze a VM. Without `isThawed`, its process ended that way. */
   z.strictObject({
     type: z.literal('freeze'),
