@@ -90,14 +90,6 @@ t.test('the random commands have every kind of effect', async (t) => {
   const refusal = { work: 'set/web', code: 'N3X_REFUSED', message: 'no' };
   const noted = new SampleCluster().apply({ type: 'hostRefusal', hostId: 1, refusal });
   if (noted.ok && noted.changed) effects.add('hostRefusal');
-  const sightings = [{ type: 'boot' as const, fromMs: 1, untilMs: 1, machineBootId: 'a' }];
-  const told = new SampleCluster().apply({
-    type: 'hostWitnessed',
-    hostId: 1,
-    after: { bootId: 'a', count: 0 },
-    sightings,
-  });
-  if (told.ok && told.changed) effects.add('hostWitnessed');
   const resumed = new SampleCluster().apply({ type: 'clusterResumed' });
   if (resumed.ok && resumed.changed) effects.add('clusterResumed');
   for (const type of [...playLostChanges(), ...playPoolMove(), ...playRunningChanges(), ...playMerge()])

@@ -7,6 +7,7 @@ import type { ConfState } from '../raft/types.ts';
 import type { Command } from './command.ts';
 import { COMMAND_FORMATS } from './command.ts';
 import { arbitraryDeploy } from './deploy/test-arbitrary.ts';
+import { arbitraryWitnessed } from './host/test-arbitrary.ts';
 import { SAMPLE_START_MS, sampleFacts, sampleSettings } from './sample.ts';
 import { waitsForHost } from './state/indexes.ts';
 import type { ClusterState } from './state/state.ts';
@@ -506,6 +507,7 @@ export const arbitraryStep: fc.Arbitrary<Step> = fc.oneof(
           { weight: 3, arbitrary: network },
           { weight: 1, arbitrary: arbitraryShaping },
           { weight: 1, arbitrary: arbitraryDeploy },
+          { weight: 1, arbitrary: arbitraryWitnessed(hostId, vmName, uid) },
           { weight: 4, arbitrary: arbitraryRollout },
           { weight: 5, arbitrary: arbitrarySetCommand },
           { weight: 3, arbitrary: volumeCommand },
