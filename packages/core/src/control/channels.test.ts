@@ -178,7 +178,7 @@ t.test('a host that goes as it has announced loses no VM', async (t) => {
 
 t.test('the message about a lost host says where and when its VMs start', async (t) => {
   const [host, vm] = toldOfLoss(() => undefined);
-  t.match(host, /^HostUnreachable: the leader cannot reach n3\. web starts on n[12] at \d\d:\d\d:\d\d UTC$/);
+  t.match(host, /^HostUnreachable: n3 is unreachable\. web starts on n[12] at \d\d:\d\d:\d\d UTC$/);
   t.match(vm, /^VmLost: host n3 is unreachable; .*\. web starts on n[12] at /);
   const [many] = toldOfLoss((lab) => {
     for (const name of ['a', 'b', 'c', 'd']) {
