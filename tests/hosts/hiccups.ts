@@ -1,6 +1,5 @@
 /** Three hosts with default settings, a webhook, and a replicated VM whose guest syncs numbered records. */
-import { spawn } from 'node:child_process';
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CONSOLE_INPUT, CONSOLE_LOG } from '@n3x/agent/drivers/vm/console/console';
 import type { VmView } from '@n3x/core/api/schemas';
@@ -9,11 +8,12 @@ import { type LoopDisk, loopDisk, tool } from '../compliance/pools/loop-disk.ts'
 import { until } from '../e2e/until.ts';
 import type { Seen } from '../lab/watch-report.ts';
 import type { Host } from './host.ts';
-import { LAB_ADDRESS, Lab } from './lab.ts';
+import { Lab } from './lab.ts';
 import { RecordGuest } from './machine/kvm/records.ts';
 import { Shell } from './machine/kvm/shell.ts';
 import { STATE_DIRECTORY } from './microvm-units.ts';
 import { createVm } from './vm.ts';
+import { type Notice, noticesOf, openChannel } from './webhook.ts';
 
 /** The limit of each wait in ms. */
 export const WAIT_MS = 300_000;
@@ -21,21 +21,6 @@ export const WAIT_MS = 300_000;
 export const VM = 'db';
 /** Replicas come every minute. So no other one follows soon after a replica of at most this age in ms. */
 const FRESH_MS = 30_000;
-/** The lab has its own network, so the port is free. */
-const PORT = 8000;
-const WEBHOOK = `require('http').createServer(async (request, answer) => {
-  const { notices } = await require('stream/consumers').json(request);
-  for (const one of notices) require('fs').appendFileSync(process.argv[1], JSON.stringify(one) + require('os').EOL);
-  answer.end();
-}).listen(${PORT}, '${LAB_ADDRESS}')`;
-
-/** What the test reads of a notice. That of `notify test` is about no warning. */
-export interface Notice {
-  readonly event: string;
-  readonly code?: string;
-  readonly name?: string;
-  readonly message?: string;
-}
 
 /** One boot of the guest. */
 export interface Boot {
@@ -48,13 +33,11 @@ export interface Boot {
 export class Scene {
   readonly lab: Lab;
   readonly #dataDisks: ReadonlyMap<string, LoopDisk>;
-  readonly #noticeFile: string;
   #boot: Boot | undefined;
 
   private constructor(lab: Lab, dataDisks: ReadonlyMap<string, LoopDisk>) {
     this.lab = lab;
     this.#dataDisks = dataDisks;
-    this.#noticeFile = join(lab.place.directory, 'notices');
   }
 
   /** All of it ends with the test. The guest does not write yet. */
@@ -74,25 +57,14 @@ export class Scene {
     lab = await Lab.start({ directory, folders });
     await lab.form();
     const scene = new Scene(lab, dataDisks);
-    await scene.#openChannel();
+    await openChannel(lab);
     await createVm(lab, VM, { bytes: 1, args: ['--max-loss', '3m'] });
     return scene;
   }
 
-  /** The webhook runs outside the hosts, so it outlives their faults. It ends with the lab's processes. */
-  async #openChannel(): Promise<void> {
-    await writeFile(this.#noticeFile, '');
-    const [nsenter, ...inLab] = this.lab.enter();
-    const server = [process.execPath, '-e', WEBHOOK, this.#noticeFile];
-    spawn(nsenter, [...inLab, '--pid', ...server], { stdio: 'ignore' }).unref();
-    for (const host of this.lab.hosts) await host.write({ 'srv/url': `http://${LAB_ADDRESS}:${PORT}/\n` });
-    await this.lab.host('n1').must(['n3xctl', 'notify', 'create', 'ops', 'webhook', '--url-file', '/srv/url']);
-  }
-
   /** All that the webhook has got. */
-  async notices(): Promise<Notice[]> {
-    const lines = (await readFile(this.#noticeFile, 'utf8')).split('\n').slice(0, -1);
-    return lines.map((line): Notice => JSON.parse(line));
+  notices(): Promise<Notice[]> {
+    return noticesOf(this.lab);
   }
 
   /** The VM as this host sees it. */
