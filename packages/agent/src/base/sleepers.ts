@@ -9,6 +9,8 @@ import { Slots } from './slots.ts';
 
 /** Time in ms between two looks at an object whose state has no sign that is not watched. */
 export const DEEP_REST_MS = 1_800_000;
+/** The same for one with a state that gives no sign. With the look itself, that stays within a minute. */
+export const DOZE_MS = 45_000;
 /** Looks that run at the same time. They share Node's threads for files with Raft's log. */
 const LOOKS_MAX = 8;
 

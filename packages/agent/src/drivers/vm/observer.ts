@@ -13,7 +13,7 @@ import { isMigrationUnderWay } from '@n3x/core/ports/live';
 import { readdir } from '../../base/disk.ts';
 import type { Exec } from '../../base/exec.ts';
 import { ticksMs } from '../../base/process-identity.ts';
-import { DEEP_REST_MS, type Look } from '../../base/sleepers.ts';
+import { DEEP_REST_MS, DOZE_MS, type Look } from '../../base/sleepers.ts';
 import { Watcher } from '../../base/watcher.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import { agentAnswers, type GuestProcess } from '../guest-agent/port.ts';
@@ -42,7 +42,7 @@ import type { RunningProcess, Supervisor } from './supervise/supervisor.ts';
 import type { Switches } from './switch/switches.ts';
 import { UnmanagedGuests } from './unmanaged-guests.ts';
 import { UsedVolumes, volumeUidsOf } from './used-volumes.ts';
-import { AWAKE_MS, DOZE_MS, VmWatch } from './vm-watch.ts';
+import { AWAKE_MS, VmWatch } from './vm-watch.ts';
 
 /** Bytes read of a command's output. */
 const COMMAND_OUTPUT_BYTES = 4096;

@@ -7,10 +7,10 @@ import { type DataPlace, isInVmDirectory, isOnDisk } from '@n3x/core/model/volum
 import { withRole } from '@n3x/core/model/volume/place-role';
 import type { DriverVm, ObservedVm } from '@n3x/core/ports/driver';
 import { isOnRemoteMount, listMounts, type Mount } from '../../base/mounts.ts';
-import { DEEP_REST_MS, type Look } from '../../base/sleepers.ts';
+import { DEEP_REST_MS, DOZE_MS, type Look } from '../../base/sleepers.ts';
 import type { Layout } from '../microvm/layout.ts';
 import { hostPath, isVacant } from '../microvm/place-state.ts';
-import { AWAKE_MS, DOZE_MS } from './vm-watch.ts';
+import { AWAKE_MS } from './vm-watch.ts';
 
 interface WatchedShare {
   /** Absent until the first look has ended. */

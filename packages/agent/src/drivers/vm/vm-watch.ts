@@ -8,8 +8,6 @@ import type { Layout } from '../microvm/layout.ts';
 
 /** Time in ms between two looks at a VM in which something happens. */
 export const AWAKE_MS = 3_000;
-/** Time in ms between two looks at what gives no sign. With the look itself, that stays within a minute. */
-export const DOZE_MS = 45_000;
 
 export interface VmWatchOptions<Found> {
   readonly layout: Layout;

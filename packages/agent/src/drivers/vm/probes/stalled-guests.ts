@@ -7,6 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { DISKS_LOST, standstillOf } from '@n3x/core/model/vm/run-state';
 import { bootMs } from '../../../base/boot-clock.ts';
 import { exists } from '../../../base/files.ts';
+import { DOZE_MS } from '../../../base/sleepers.ts';
 import { isOnCopy } from '../../guests/guest-disks.ts';
 import { isPausedAt, withApi } from '../../guests/http-apis.ts';
 import { noteFile } from '../../guests/running-guests.ts';
@@ -14,7 +15,6 @@ import { hasEnded } from '../../microvm/storage-daemon.ts';
 import { LineSocket } from '../../qmp/line-socket.ts';
 import { controlSocket, resolveProcessPath, storageDaemonSocket } from '../../qmp/process-arguments.ts';
 import { Qmp } from '../../qmp/qmp.ts';
-import { DOZE_MS } from '../vm-watch.ts';
 import type { RoomGuard } from './room-guard.ts';
 
 /** Time in ms to wait after a resume. By then, a write that still fails has paused the guest again. */
