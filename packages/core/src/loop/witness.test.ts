@@ -7,7 +7,7 @@ import { situationOfVm } from '../situation/situations.ts';
 import { Witness } from './witness.ts';
 
 /** The witness of a host that has had a quorum in term 0. The cluster applies entries in term 1. */
-function witnessOf(lab: DataCluster, hostId: number) {
+function witnessOf(lab: DataCluster, hostId: number, term = 0) {
   const witness = new Witness({ hostId, bootId: 'run', electionTicks: 10, tickMs: 50 });
   const bootedAtMs = lab.wallMs - 200_000;
   const tick = (seconds: number, hasQuorum: boolean) => {
@@ -16,7 +16,7 @@ function witnessOf(lab: DataCluster, hostId: number) {
       state: lab.state,
       bootMs,
       wallMs: bootedAtMs + bootMs,
-      term: 0,
+      term,
       hasQuorum,
       isCurrent: hasQuorum,
     });
@@ -66,6 +66,21 @@ t.test('an election is no outage, and neither is the absence of a host that the 
   lab.settle(10);
   for (const reachable of [false, true]) lab.reach(2, reachable);
   t.same([tick(90, true), witness.hasUnreported], [undefined, false]);
+});
+
+t.test('a leader that hangs and keeps its term is an outage, if the quorum needs the witness', async (t) => {
+  for (const isThirdAway of [true, false]) {
+    const lab = new DataCluster();
+    const { witness, tick, told } = witnessOf(lab, 2, 1);
+    witness.stream(3, !isThirdAway);
+    for (const from of [11, 100]) {
+      tick(from, false);
+      const report = tick(from + 30, true);
+      if (report) lab.must(lab.apply(report));
+    }
+    const lost = told().filter((line) => line.endsWith('QuorumLost'));
+    t.same(lost, isThirdAway ? ['11 cluster QuorumLost', '100 cluster QuorumLost'] : []);
+  }
 });
 
 t.test('an outage is planned only if the voter that ends the quorum has announced it', async (t) => {

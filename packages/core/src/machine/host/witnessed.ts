@@ -2,6 +2,7 @@
 import { firstFew } from '../../base/first-few.ts';
 import { utcText } from '../../base/utc-text.ts';
 import { roughDuration } from '../../model/duration.ts';
+import type { ClusterEvent } from '../../model/event.ts';
 import type { Host } from '../../model/host/host.ts';
 import { leaderLimitMs, leaseTimingOf } from '../../model/host/lease-timing.ts';
 import type { FormerFreeze, Sighting } from '../../model/host/witness.ts';
@@ -11,15 +12,15 @@ import { aboutHost, aboutVm } from '../about.ts';
 import type { Entry } from '../kind.ts';
 import type { Transaction } from '../state/transaction.ts';
 import { isConfined } from '../user/guarded.ts';
-import { done, notFound, unchanged, type Verdict } from '../verdict.ts';
+import { done, notMember, unchanged, type Verdict } from '../verdict.ts';
 import type { HostCommand } from './commands.ts';
 
 /** The reason of the event with which an outage begins. */
 export const QUORUM_LOST = 'QuorumLost';
 /** Up to this many ms, a length is given in seconds. */
 const EXACT_MS = 600_000;
-/** Two reports of one freeze differ by less than this many ms. */
-const SAME_FREEZE_MS = 2_000;
+/** Two reports of one freeze or outage differ by less than this many ms. */
+const SAME_TIME_MS = 2_000;
 
 type Outage = Extract<Sighting, { type: 'outage' }>;
 
@@ -66,6 +67,21 @@ function recordOutage(tx: Transaction, { name: witness }: Host, cluster: string,
   tx.event(about, 'QuorumBack', 'it has a quorum again', 'info', outage.untilMs);
 }
 
+/** Whether the quorum needed this witness while it heard no leader, and no other has told of that time. */
+function showsHungLeader(
+  { state }: Transaction,
+  witness: Host,
+  { lostIds, absences, fromMs, untilMs }: Outage,
+): boolean {
+  const away = new Set([...lostIds, ...absences.flatMap((one) => (one.untilMs === undefined ? one.hostId : []))]);
+  const voters = [...state.hosts()].filter(({ membership }) => membership === 'voter');
+  const others = voters.filter(({ id }) => id !== witness.id && !away.has(id));
+  if (witness.membership !== 'voter' || others.length > voters.length / 2) return false;
+  const isTold = ({ reason, atMs }: ClusterEvent) =>
+    reason === QUORUM_LOST && atMs >= fromMs - SAME_TIME_MS && atMs < untilMs;
+  return ![...state.events()].some(isTold);
+}
+
 /** A confined host speaks only for its own VMs. */
 function speaksFor(tx: Transaction, { id }: Host, vm: Vm): boolean {
   return vm.assignment?.hostId === id || !isConfined(tx.state, id);
@@ -90,7 +106,7 @@ function recordFormerFreezes(tx: Transaction, host: Host, freezes: readonly Form
   for (const { name, fromMs } of freezes) {
     const vm = tx.state.vm(name);
     if (vm === undefined || !speaksFor(tx, host, vm) || fromMs < Math.max(oldestMs, vm.createdAtMs)) continue;
-    if (known.some(({ about, atMs }) => about.name === name && Math.abs(atMs - fromMs) < SAME_FREEZE_MS)) continue;
+    if (known.some(({ about, atMs }) => about.name === name && Math.abs(atMs - fromMs) < SAME_TIME_MS)) continue;
     const message = `it was frozen from ${utcText(fromMs)} UTC, because ${host.name} had no lease, and did not resume before that host went down`;
     tx.event(aboutVm(name), FROZEN, message, 'warning', fromMs);
   }
@@ -110,7 +126,7 @@ export function applyHostWitnessed(
   { cluster, term }: Entry,
 ): Verdict {
   const host = tx.state.host(hostId);
-  if (host === undefined) return notFound('host', String(hostId), 'it is no member');
+  if (host === undefined) return notMember(hostId);
   const knownCount = host.witnessed?.bootId === after.bootId ? host.witnessed.count : 0;
   const fresh = sightings.slice(Math.max(0, knownCount - after.count));
   if (fresh.length === 0) return unchanged();
@@ -122,11 +138,12 @@ export function applyHostWitnessed(
     else if (sighting.type === 'boot') recordBoot(tx, host, sighting);
     else if (isConfined(tx.state, hostId))
       tx.event(aboutHost(host), 'NoLeader', `it knew no leader ${spanText(sighting)}`, 'info', sighting.fromMs);
-    // A leader that has lost its quorum steps down, so the end of an outage has a later term.
+    // A leader that has lost its quorum steps down, so the end of an outage has a later term, unless that leader hung.
     else if (sighting.term < term && sighting.term >= (cluster.outageTerm ?? 0)) {
       tx.put({ ...cluster, outageTerm: term });
       recordOutage(tx, host, cluster.name, sighting);
-    }
+    } else if (sighting.term === term && showsHungLeader(tx, host, sighting))
+      recordOutage(tx, host, cluster.name, sighting);
   }
   return done();
 }
