@@ -1,6 +1,7 @@
 /** The page of one host. */
 
 import type { HostView } from '@n3x/core/api/schemas';
+import { contactSinceMs } from '@n3x/core/model/host/missed';
 import { roughSizeMib } from '@n3x/core/model/quantity';
 import { h } from 'preact';
 import { useMemo } from 'preact/hooks';
@@ -138,7 +139,7 @@ export function HostPage({ name }: { name: string }): View {
   const { data } = reading;
   const state = data && [
     badge(...hostState(data)),
-    dim(data.reachable ? 'reachable for ' : 'for ', age(data.reachableSinceMs)),
+    dim(data.reachable ? 'reachable for ' : 'for ', age(contactSinceMs(data))),
   ];
   return page(
     { title: name, parent: ['/hosts', 'Hosts'], command: tab.command, state },
