@@ -3,6 +3,7 @@
 import type { VmFate } from '../api/forecast-routes.ts';
 import { NONE } from '../base/none.ts';
 import { COMPARED_MAX, type HostCommand } from '../machine/host/commands.ts';
+import { inForce } from '../machine/in-force.ts';
 import { automaticFailover } from '../machine/snapshot/failover.ts';
 import { recordKey } from '../machine/state/record-codec.ts';
 import type { ClusterState } from '../machine/state/state.ts';
@@ -28,14 +29,15 @@ export interface Loss {
  * before their host is marked unreachable.
  */
 export function* lossesIn(state: ClusterState, changes: readonly ObjectChange[]): Generator<Loss> {
-  // The former host of the VM that changed last. A VM's change comes before its `FailedOver` event.
+  // The former host of the VM that changed last. A VM's change comes before its event, which the last release calls `FailedOver`.
   let fromId = 0;
   for (const { object: event, before } of changes) {
     if (before?.kind === 'vm') fromId = before.assignment?.hostId ?? NONE;
     if (event?.kind !== 'event') continue;
     const isLost = event.reason === 'HostLost' && event.about.kind === 'host';
     const host = isLost ? state.hostByName(event.about.name) : state.host(fromId);
-    if (host !== undefined && (isLost || (event.reason === 'FailedOver' && host.reachable))) yield { host, event };
+    const isTaken = event.reason === (inForce(state, 9) ? 'LeaseEnded' : 'FailedOver');
+    if (host !== undefined && (isLost || (isTaken && host.reachable))) yield { host, event };
   }
 }
 

@@ -49,8 +49,7 @@ function unassignLostVm(tx: Transaction, vm: Vm, host: Host | undefined, hostId:
   const former = isWatched(vm) ? takenFrom(vm) : undefined;
   const { vcpu, memoryMib } = tx.state.indexes.of(vm.assignment?.hostId ?? NONE);
   const taken = { ...(former && { takenFrom: { ...former, load: { vcpu, memoryMib } } }), leaseEndedAtMs: tx.atMs };
-  // For a host that still counts as reachable, `forecast/hindsight.ts` takes `FailedOver` as the first sign of its loss.
-  const isToldLater = inForce(tx.state, 9) && host?.reachable !== true;
+  const isToldLater = inForce(tx.state, 9);
   tx.putVmStatus(
     { ...unsettleVolumes(rest), assignment: null, ...taken, ...(isToldLater && shouldRun && { failsOverFrom: from }) },
     { ...status, phase: shouldRun ? 'pending' : 'stopped', reason: 'HostLost', message },
