@@ -116,7 +116,14 @@ export function commandPath(): string {
 }
 
 /** Runs a program until it ends. Never rejects: errors are in the result. */
-export const exec: Exec = (argv, options) => {
+export const exec: Exec = (argv, options) =>
+  // Node throws some errors of `spawn` at once, such as ENOMEM.
+  runToEnd(argv, options).catch((error: unknown) => {
+    if (!(error instanceof Error && 'errno' in error && 'code' in error)) throw error;
+    return { code: null, signal: null, stdout: '', stderr: '', timedOut: false, spawnError: String(error.code) };
+  });
+
+const runToEnd: Exec = (argv, options) => {
   const keep = options.keepBytes ?? KEEP_BYTES;
   const [command, ...args] = argv;
   return new Promise((resolve) => {

@@ -7,23 +7,26 @@
 #   ID paths PATH...   watch files, and the entries of directories
 #   ID                 stop watching
 # It writes `+ID` once it watches, `!ID` at the first event, which ends the watch, and `.` every NET_SECONDS.
-# Then it also compares each path with what it was. That covers missing paths, file servers, mounts and the limits of inotify.
+# Then it also compares each path with what it was. That covers missing paths, file servers and mounts.
 use strict;
 my ($net_seconds, $INIT, $ADD, $REMOVE) = map { $_ + 0 } @ARGV;
 my $PIDFD_OPEN = 434;
 # inotify(7): ATTRIB, CLOSE_WRITE, DELETE_SELF and MOVE_SELF. For a file also MODIFY, and for a directory MOVED_*, CREATE and DELETE.
-my ($OF_FILE, $OF_DIRECTORY) = (0xc0e, 0xfcc);
+my ($OF_FILE, $OF_DIRECTORY, $DONT_FOLLOW, $ENOMEM, $ENOSPC) = (0xc0e, 0xfcc, 0x2000000, 12, 28);
 my (%watches, %ids_of, $inotify);
 my ($unread, $out, $net_at) = ('', '', time + $net_seconds);
 $0 = 'n3xd-events';
 
 sub handle_of { open(my $handle, '<&=', $_[0]) or return; return $handle }
 
-# Returns what tells two states of a path apart, and the time of its last change.
+# Returns what tells two states of a path apart, the time of its last change, and its events. The VMs' user could make a link to
+# a disk that hangs, so only those of root and n3xd are followed.
 sub state_of {
-  my @own = lstat $_[0] or return ('', 0);
-  my @target = -l _ ? stat $_[0] : @own;
-  return (join('/', @own[1, 10], @target[0, 1, 7, 10]), $target[10] // $own[10]);
+  my @own = lstat $_[0] or return ('', 0, $OF_DIRECTORY | $DONT_FOLLOW);
+  my $follows = -l _ && ($own[4] == 0 || $own[4] == $>);
+  my @target = $follows ? stat $_[0] : @own;
+  my $events = (-d _ ? $OF_DIRECTORY : $OF_FILE) | ($follows ? 0 : $DONT_FOLLOW);
+  return (join('/', @own[1, 10], @target[0, 1, 7, 10]), $target[10] // $own[10], $events);
 }
 
 sub forget {
@@ -42,11 +45,12 @@ sub fire { $out .= "!$_\n" for grep { forget($_) } @_ }
 
 sub watch_paths {
   my ($id, @paths) = @_;
-  $inotify //= handle_of(syscall($INIT, 0));
+  $inotify //= handle_of(syscall($INIT, 0)) or return fire($id);
   for my $path (map { s/%(..)/chr hex $1/ger } @paths) {
-    my $descriptor = $inotify ? syscall($ADD, fileno $inotify, $path, -d $path ? $OF_DIRECTORY : $OF_FILE) : -1;
+    my ($state, $changed_at, $events) = state_of($path);
+    my $descriptor = syscall($ADD, fileno $inotify, $path, $events);
+    return fire($id) if $descriptor < 0 && ($! == $ENOSPC || $! == $ENOMEM);
     push(@{ $watches{$id}{descriptors} }, $descriptor), $ids_of{$descriptor}{$id} = 1 if $descriptor >= 0;
-    my ($state, $changed_at) = state_of($path);
     # These times have whole seconds, so a second change could look like the first.
     $watches{$id}{states}{$path} = abs(time - $changed_at) <= 1 ? 'unsure' : $state;
   }
@@ -86,7 +90,8 @@ for (;;) {
     sysread(STDIN, $unread, 65_536, length $unread) or exit;
     obey($1) while $unread =~ s/^(.*)\n//;
   }
-  if ($found == 0 || time >= $net_at) {
+  # The clock may have been set back.
+  if ($found == 0 || time >= $net_at || $left > $net_seconds) {
     fire(grep { has_changed($_) } keys %watches);
     ($out, $net_at) = ("$out.\n", time + $net_seconds);
   }

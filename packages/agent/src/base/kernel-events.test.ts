@@ -1,7 +1,8 @@
 import { spawn } from 'node:child_process';
-import { appendFile, mkdir, rename, symlink, utimes, writeFile } from 'node:fs/promises';
+import { appendFile, lchown, mkdir, rename, symlink, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { exec } from './exec.ts';
 import { KernelEvents } from './kernel-events.ts';
 import { scratch } from './test-scratch.ts';
 
@@ -64,6 +65,22 @@ t.test('writes to an open image are no event of its directory, and an ended watc
   t.same([ofDirectory.hasFired, ended.hasFired], [false, false]);
 });
 
+t.test('a link of another user is not followed', async (t) => {
+  const { watch, directory } = await setUp(t);
+  const target = join(directory, 'target');
+  await writeFile(target, '');
+  for (const link of ['own', 'planted']) await symlink(target, join(directory, link));
+  // Only root can give a link away.
+  const isRoot = process.getuid?.() === 0;
+  if (isRoot) await lchown(join(directory, 'planted'), 65_534, 65_534);
+  const planted = await watch(join(directory, 'planted'));
+  const own = await watch(join(directory, 'own'));
+  await appendFile(target, 'text');
+  await own.fired;
+  await watch('/');
+  t.equal(planted.hasFired, !isRoot);
+});
+
 t.test('the net finds what inotify cannot', async (t) => {
   const { watch, directory } = await setUp(t, 1);
   const missing = await watch(join(directory, 'later'));
@@ -98,3 +115,15 @@ for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
     await t.resolves(ended);
   });
 }
+
+t.test('without descriptors for the script, a watch gives an event, and a program an error', async (t) => {
+  const script = `
+    import { openSync } from 'node:fs';
+    const { KernelEvents } = await import(${JSON.stringify(import.meta.resolve('./kernel-events.ts'))});
+    const { exec } = await import(${JSON.stringify(import.meta.resolve('./exec.ts'))});
+    console.log((await exec(['true', 'x'.repeat(200_000)], { timeoutMs: 60_000 })).spawnError);
+    try { for (;;) openSync('/dev/null'); } catch {}
+    new KernelEvents().changed(['/'], () => console.log('event'));`;
+  const limited = ['-c', 'ulimit -n 64; exec "$0" --input-type=module -e "$1"', process.execPath, script];
+  t.has(await exec(['sh', ...limited], { timeoutMs: 60_000 }), { code: 0, stdout: 'E2BIG\nevent\n' });
+});

@@ -39,6 +39,16 @@ interface Listener {
   readonly onEvent: () => void;
 }
 
+/** Undefined if the host lacks the memory or the descriptors for it. */
+function spawnScript(netSeconds: number): ChildProcessWithoutNullStreams | undefined {
+  try {
+    const script = execPiped([...PERL, SCRIPT, String(netSeconds), ...CALLS]).on('error', () => undefined);
+    return script.pid === undefined ? undefined : script;
+  } catch {
+    return undefined;
+  }
+}
+
 /** One script, which runs while something is watched. A hanging disk holds up all its watches, so give each disk its own. */
 export class KernelEvents {
   readonly #netSeconds: number;
@@ -122,7 +132,8 @@ export class KernelEvents {
   #start(): ChildProcessWithoutNullStreams | undefined {
     if (performance.now() - this.#startedAtMs < RESTART_MS) return undefined;
     this.#startedAtMs = performance.now();
-    const script = execPiped([...PERL, SCRIPT, String(this.#netSeconds), ...CALLS]);
+    const script = spawnScript(this.#netSeconds);
+    if (script === undefined) return undefined;
     const onLost = (): void => {
       clearTimeout(silence);
       if (this.#script !== script) return;
@@ -140,7 +151,7 @@ export class KernelEvents {
       },
       3 * this.#netSeconds * 1000,
     ).unref();
-    script.on('error', onLost).on('exit', onLost).unref();
+    script.on('exit', onLost).unref();
     script.stdin.on('error', onLost);
     script.stderr.resume();
     for (const pipe of script.stdio) if (pipe instanceof Socket) pipe.unref();
