@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { ObservedVm } from '@n3x/core/ports/driver';
 import t, { type Test } from 'tap';
 import { exec } from '../../base/exec.ts';
+import { KernelEvents } from '../../base/kernel-events.ts';
 import { scratch } from '../../base/test-scratch.ts';
 import { FenceDirectory } from '../fence/fence-directory.ts';
 import { Layout } from '../microvm/layout.ts';
@@ -112,6 +113,27 @@ t.test('what happens to a VM is noticed without a request', async (t) => {
   await symlink('/', layout.path('vm', 'current'));
   await eventually(async () => seen()?.currentRunner === '/');
   process.kill(pid, 'SIGKILL');
+  await eventually(async () => seen()?.process === undefined);
+  t.has(seen(), { lastExit: { signal: 'SIGKILL' } });
+});
+
+t.test('a VM that could not be read, or whose end is not recorded yet, needs no sign for its next look', async (t) => {
+  t.capture(KernelEvents.prototype, 'changed', () => ({ begun: Promise.resolve(), end: () => undefined }));
+  const { directory, layout, observer, seen } = await started(t, {
+    'microvm-run': () => 'exec sleep 1000',
+    'tap-down': (directory) => `while [ ! -e '${join(directory, 'go')}' ]; do sleep 0.02; done`,
+  });
+  observer.watch([{ name: 'vm', uid: 'other' } as never]);
+  const reads = t.capture(layout, 'claim', async () => ({ kind: 'foreign' }) as const);
+  observer.start();
+  await eventually(async () => seen() !== undefined);
+  t.equal(seen()?.managed, undefined);
+  reads.restore();
+  await eventually(async () => seen()?.process !== undefined);
+  process.kill(seen()?.process?.pid ?? Number.NaN, 'SIGKILL');
+  const looks = t.capture(layout, 'readFile', layout.readFile);
+  await eventually(async () => looks().length > 0);
+  await writeFile(join(directory, 'go'), '');
   await eventually(async () => seen()?.process === undefined);
   t.has(seen(), { lastExit: { signal: 'SIGKILL' } });
 });

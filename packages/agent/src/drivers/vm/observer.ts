@@ -44,6 +44,8 @@ import { UnmanagedGuests } from './unmanaged-guests.ts';
 import { UsedVolumes, volumeUidsOf } from './used-volumes.ts';
 import { AWAKE_MS, VmWatch } from './vm-watch.ts';
 
+/** Time in ms between two looks at a VM whose process has gone, while its unit or its helpers still end. */
+const ENDING_MS = 250;
 /** Bytes read of a command's output. */
 const COMMAND_OUTPUT_BYTES = 4096;
 
@@ -260,10 +262,12 @@ export class Observer {
 
   /** Time in ms after which a VM needs another look, although it has given no sign. */
   #restOf(vm: ObservedVm, { claim, process, isUnsettled }: Inspection): number {
-    // Without units, a foreign VM starts without a sign. Whether one was left by another cluster depends on the state.
-    if (claim.kind !== 'managed') return vm.unmanagedRun === undefined || vm.managed ? DOZE_MS : DEEP_REST_MS;
-    const { run } = claim.marker;
-    if (process === undefined) return run !== null || vm.bootedRunner !== undefined ? AWAKE_MS : DEEP_REST_MS;
+    // A read error makes a managed VM look foreign. One that is foreign may start without a sign.
+    if (claim.kind !== 'managed') return this.#watched.has(vm.name) ? AWAKE_MS : DOZE_MS;
+    if (process === undefined) {
+      if (claim.marker.run !== null) return vm.process === undefined ? AWAKE_MS : ENDING_MS;
+      return vm.bootedRunner === undefined ? DEEP_REST_MS : DOZE_MS;
+    }
     const isBusy =
       isUnsettled ||
       vm.frozen ||

@@ -391,9 +391,25 @@ export class VmActions {
   }
 
   async #launch(action: Extract<DriverAction, { type: 'start' }>, runner: string, firings: number): Promise<void> {
+    const { layout, collisions } = this.#context;
+    const { name, uid } = action.vm;
+    await collisions.boot(layout, name, runner);
+    try {
+      await this.#launchBooted(action, runner, firings);
+    } catch (error) {
+      // The link would keep its tap and its devices from other VMs.
+      if ((await layout.managed(name, uid)).run === null) await layout.removeLink(name, 'booted');
+      throw error;
+    }
+  }
+
+  async #launchBooted(
+    action: Extract<DriverAction, { type: 'start' }>,
+    runner: string,
+    firings: number,
+  ): Promise<void> {
     const { vm, restarts, again = false } = action;
     const { layout } = this.#context;
-    await this.#context.collisions.boot(layout, vm.name, runner);
     await layout.updateMarker(vm.name, (before) => ({ ...before, epoch: vm.epoch }));
     await forgetLostLease(layout, vm.name);
     await markN3xOnly(layout, vm);

@@ -20,35 +20,43 @@ export interface VmWatchOptions<Found> {
   readonly onDue: () => void;
 }
 
-/** What concerns all VMs: the list of their directories, the host's units, and the notes of freezes. */
-const HOST_PARTS = ['names', 'units', 'freezes'];
-
 export class VmWatch<Found> {
   readonly #options: VmWatchOptions<Found>;
   readonly #files = new KernelEvents();
-  /** Apart from the files, so that a hanging disk hides no crash. */
+  /** Apart from the files, so that a hanging disk hides no crash and no freeze. */
   readonly #processes = new KernelEvents();
+  /** What concerns all VMs: the list of their directories, and the host's units. */
   readonly #host: Sleepers<undefined>;
+  readonly #freezes: Sleepers<undefined>;
   readonly #vms: Sleepers<Found>;
   readonly #ends = new Map<string, { readonly pid: number; readonly cancel: () => void }>();
   #names: readonly string[] = [];
   #units: string | undefined;
 
   constructor(options: VmWatchOptions<Found>) {
-    const { layout, pathsOf, look, freezeNotes, onDue } = options;
+    const { layout, pathsOf, look, freezeNotes, onFreezeNote, onDue } = options;
     const shared = { events: this.#files, onDue, awakeMs: AWAKE_MS };
     this.#options = options;
     this.#vms = new Sleepers({ ...shared, pathsOf, look });
     this.#host = new Sleepers({
       ...shared,
-      pathsOf: (part) => [part === 'names' ? layout.stateDir : part === 'units' ? layout.systemUnits : freezeNotes()],
+      pathsOf: (part) => [part === 'names' ? layout.stateDir : layout.systemUnits],
       look: (part) => this.#lookAtHost(part).then(() => ({ found: undefined, restMs: DEEP_REST_MS })),
+    });
+    this.#freezes = new Sleepers({
+      ...shared,
+      events: this.#processes,
+      pathsOf: () => [freezeNotes()],
+      look: async () => {
+        onFreezeNote();
+        return { found: undefined, restMs: DEEP_REST_MS };
+      },
     });
   }
 
   /** Time in ms until the next pass has work. */
   get nextMs(): number {
-    return Math.min(this.#host.nextMs, this.#vms.nextMs);
+    return Math.min(this.#host.nextMs, this.#freezes.nextMs, this.#vms.nextMs);
   }
 
   /** Whether the last pass has found a directory of this name. */
@@ -58,14 +66,15 @@ export class VmWatch<Found> {
 
   /** The next pass looks at this VM, or without a name at everything. */
   wake(name?: string): void {
-    if (name === undefined) this.#host.wake();
+    if (name === undefined) for (const one of [this.#host, this.#freezes]) one.wake();
     else if (!this.#vms.has(name)) this.#host.wake('names');
     this.#vms.wake(name);
   }
 
   /** Looks at the VMs that need it, and returns what is known of all. */
   async pass(): Promise<Found[]> {
-    await this.#host.pass(HOST_PARTS);
+    await this.#freezes.pass(['notes']);
+    await this.#host.pass(['names', 'units']);
     return await this.#vms.pass(this.#names);
   }
 
@@ -88,15 +97,15 @@ export class VmWatch<Found> {
   close(): void {
     this.watchEnds(new Map());
     this.#host.clear();
+    this.#freezes.clear();
     this.#vms.clear();
     this.#files.close();
     this.#processes.close();
   }
 
   async #lookAtHost(part: string): Promise<void> {
-    const { layout, onFreezeNote } = this.#options;
+    const { layout } = this.#options;
     if (part === 'names') this.#names = await layout.names();
-    else if (part === 'freezes') onFreezeNote();
     else {
       // A switch of the host may begin or cease to declare any VM.
       const units = await layout.unitsVersion();
