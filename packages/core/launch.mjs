@@ -3,13 +3,15 @@
  * sources themselves. The bundle starts faster and takes half the memory; after an edit the sources count. Nothing is
  * edited where it was installed, so it is not looked for there.
  */
-import { readdirSync, statSync } from 'node:fs';
+
+// An import of node:fs would load all its streams and watchers. An old Node lacks this function, and must get to `requireNode`.
+const { readdirSync, statSync } = process.getBuiltinModule?.('node:fs') ?? {};
 
 /** Time of the last change of any source file under a directory, in ms; 0 where there is no such directory. */
 function newest(directory) {
   let latest = 0;
   for (const entry of readdirSync(directory, { withFileTypes: true, recursive: true })) {
-    if (!entry.isFile() || !entry.name.endsWith('.ts') || entry.name.endsWith('.test.ts')) continue;
+    if (!entry.isFile() || !/\.(ts|cjs)$/.test(entry.name) || entry.name.endsWith('.test.ts')) continue;
     latest = Math.max(latest, statSync(`${entry.parentPath}/${entry.name}`).mtimeMs);
   }
   return latest;

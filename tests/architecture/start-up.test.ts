@@ -23,7 +23,8 @@ async function loadedWith(path: string): Promise<ReadonlyMap<string, string>> {
   const from = new Map([[first ?? path, '']]);
   for (const input of from.keys()) {
     for (const { path: next, kind, external } of metafile.inputs[input]?.imports ?? []) {
-      if (kind !== 'dynamic-import' && external !== true && !from.has(next)) from.set(next, input);
+      if (kind !== 'dynamic-import' && !input.endsWith('/text-width.cjs') && external !== true && !from.has(next))
+        from.set(next, input);
     }
   }
   return from;
@@ -41,16 +42,19 @@ const LATE_LIBRARY =
 
 const SHORT = [
   'main',
+  'completion/complete',
   ...['general/version', 'vm/list', 'vm/show', 'vm/power', 'vm/create', 'host/list'].map((verb) => `commands/${verb}`),
 ];
 
 for (const name of SHORT) {
-  t.test(`${name} loads no schemas, no MessagePack and no plumbing`, async (t) => {
+  t.test(`${name} loads no schemas, no MessagePack, no tables of Unicode and no plumbing`, async (t) => {
     const from = await loadedWith(`${name}.ts`);
     t.ok(from.size > 1, 'it was followed');
     t.same(
       [...from.keys()]
-        .filter((input) => /\/(zod|msgpackr|@scure\/base)\/index\.js$/.test(input) || LATE_LIBRARY.test(input))
+        .filter(
+          (input) => /\/(zod|msgpackr|string-width|@scure\/base)\/index\.js$/.test(input) || LATE_LIBRARY.test(input),
+        )
         .map((input) => chain(from, input)),
       [],
     );

@@ -45,7 +45,10 @@ process.stderr.on('error', () => undefined);
 void run(process.argv.slice(2), {
   stdout: process.stdout,
   stderr: process.stderr,
-  stdin: process.stdin,
+  // Node opens it at the first use.
+  get stdin() {
+    return process.stdin;
+  },
   env: process.env,
   cwd: process.cwd(),
   startedAtMs: 0,

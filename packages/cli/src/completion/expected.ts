@@ -1,9 +1,9 @@
 /** Works out from the command tree what can be completed at the cursor of a command line. It does no I/O. */
 
 import type { Argument, Command, Option } from 'commander';
+import { VOLUME_KEYS } from '../sdk/requests/choices.ts';
 import { KEYS as CLUSTER_KEYS } from '../sdk/requests/cluster-settings.ts';
 import { KEYS as PROJECT_KEYS } from '../sdk/requests/project-settings.ts';
-import { SETTINGS } from '../sdk/requests/protection.ts';
 import { PAGES } from '../ui/pages.ts';
 import { commandNamed } from '../verbs/spellings.ts';
 
@@ -129,7 +129,7 @@ function wordsFor(command: Command, argument: Argument | undefined): readonly st
   const keys: Record<string, readonly string[]> = {
     cluster: CLUSTER_KEYS,
     project: PROJECT_KEYS,
-    volume: [...SETTINGS.keys()],
+    volume: VOLUME_KEYS,
   };
   return keys[command.parent?.name() ?? '']?.map((key) => `${key}=`);
 }

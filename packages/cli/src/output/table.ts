@@ -1,5 +1,5 @@
 /** Aligned columns and key-value blocks, without borders. */
-import stringWidth from 'string-width';
+import { widthOf } from './text-width.cjs';
 
 /** Spaces between two columns. */
 const GAP = '  ';
@@ -10,11 +10,6 @@ export interface Column<T> {
   readonly cell: (row: T) => string;
   /** Shown only with `-o wide`. */
   readonly wide?: boolean;
-}
-
-/** The width of a text on a terminal, in columns. Plain ASCII skips the emoji tables, which are slow to load. */
-function widthOf(text: string): number {
-  return /^[ -~]*$/.test(text) ? text.length : stringWidth(text);
 }
 
 /**

@@ -4,7 +4,6 @@
  * attempt, so that attempt gets all the time.
  */
 
-import { randomUUID } from 'node:crypto';
 import type { SlowWork } from '@n3x/core/api/route';
 import type { RouteBodyInput, RouteQueryInput, RouteResult } from '@n3x/core/api/routes';
 import { backoffDelay } from '@n3x/core/base/backoff';
@@ -144,6 +143,9 @@ interface CallState {
   /** The last error from the API itself. */
   answered?: N3xError;
 }
+
+/** Only changes need an id, so reads do not load node:crypto. */
+const newRequestId = (): string => process.getBuiltinModule('node:crypto').randomUUID();
 
 function isRetryable(error: unknown, { slow }: CallState): error is RetryableError {
   // Slow work that has not ended in all the time would not end in the rest of it.
@@ -308,7 +310,7 @@ export class ApiClient {
     const state: CallState = {
       slow,
       deadline: slowMs > options.deadline.remainingMs() ? new Deadline(slowMs) : options.deadline,
-      requestId: message.method === 'GET' ? undefined : randomUUID(),
+      requestId: message.method === 'GET' ? undefined : newRequestId(),
       attempts: 0,
       pauses: 0,
       hostsLost: 0,
@@ -399,7 +401,7 @@ export class ApiClient {
       throw lastApiError(state) ?? this.#outOfTime(connectionError, deadline, state);
     // Try the next host, unless the call is pinned or this host has asked for a pause.
     if (!state.staysOnHost && serverPauseMs === 0) this.#dialer.moveOn();
-    if (options.repeats === true) state.requestId = randomUUID();
+    if (options.repeats === true) state.requestId = newRequestId();
     if (pauseMs > 0) {
       await pause(pauseMs, options.signal);
       state.pauses += 1;

@@ -11,6 +11,8 @@ export const UNLISTED_HYPERVISORS = ['crosvm', 'kvmtool', 'stratovirt', 'alioth'
 export const HYPERVISORS = ['qemu', 'cloud-hypervisor', 'firecracker', ...UNLISTED_HYPERVISORS] as const;
 /** File systems of a volume. */
 export const FILE_SYSTEMS = ['ext4', 'xfs', 'btrfs', 'ext2', 'ext3', 'vfat', 'none'] as const;
+/** The settings of `volume set`. */
+export const VOLUME_KEYS = ['replicate', 'replicas', 'snapshots', 'keep', 'backup'] as const;
 /** The other VM managers whose files `vm import` reads. */
 export const MANAGERS = ['proxmox', 'libvirt', 'incus'] as const;
 /** Modes of a macvtap interface. */

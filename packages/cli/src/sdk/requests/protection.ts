@@ -6,6 +6,7 @@ import { nearest } from '@n3x/core/base/near-miss';
 import { parseRetention } from '@n3x/core/model/snapshot/retention';
 import { INTERVAL_MIN_SECONDS, type ProtectionChanges, REPLICAS_MAX } from '@n3x/core/model/volume/protection';
 import { UsageError } from '../errors/usage-error.ts';
+import { VOLUME_KEYS } from './choices.ts';
 import { parseSeconds } from './duration.ts';
 import { parseWholeNumber } from './number.ts';
 
@@ -31,26 +32,21 @@ function parseBackup(text: string): ProtectionChanges {
 
 const isOff = (text: string): boolean => ['off', 'none', '0'].includes(text);
 
-/** What can be set, with the reader of its value. */
-export const SETTINGS = new Map<string, (text: string) => ProtectionChanges>([
-  [
-    'replicate',
-    (text) => ({ replicateSeconds: text === 'default' ? null : isOff(text) ? 0 : parseInterval('replicate', text) }),
-  ],
-  [
-    'replicas',
-    (text) => {
-      if (isOff(text)) throw new UsageError(`replicas: the number is 1 to ${REPLICAS_MAX}`, 'for none: replicate=off');
-      return { replicas: text === 'default' ? null : parseWholeNumber('replicas', text, 1, REPLICAS_MAX) };
-    },
-  ],
-  [
-    'snapshots',
-    (text) => ({ snapshotSeconds: text === 'default' || isOff(text) ? null : parseInterval('snapshots', text) }),
-  ],
-  ['keep', parseKeep],
-  ['backup', parseBackup],
-]);
+/** The reader of each setting's value. */
+const SETTINGS: Readonly<Record<(typeof VOLUME_KEYS)[number], (text: string) => ProtectionChanges>> = {
+  replicate: (text) => ({
+    replicateSeconds: text === 'default' ? null : isOff(text) ? 0 : parseInterval('replicate', text),
+  }),
+  replicas: (text) => {
+    if (isOff(text)) throw new UsageError(`replicas: the number is 1 to ${REPLICAS_MAX}`, 'for none: replicate=off');
+    return { replicas: text === 'default' ? null : parseWholeNumber('replicas', text, 1, REPLICAS_MAX) };
+  },
+  snapshots: (text) => ({
+    snapshotSeconds: text === 'default' || isOff(text) ? null : parseInterval('snapshots', text),
+  }),
+  keep: parseKeep,
+  backup: parseBackup,
+};
 
 /** Reads `replicate=`, `replicas=`, `snapshots=`, `keep=` and `backup=`. Throws `UsageError`. */
 export function parseProtection(texts: readonly string[]): ProtectionChanges {
@@ -58,17 +54,16 @@ export function parseProtection(texts: readonly string[]): ProtectionChanges {
   const seen = new Set<string>();
   for (const text of texts) {
     const [key = '', value] = text.split(/=(.*)/s);
-    const parse = SETTINGS.get(key);
-    if (parse === undefined) {
-      const keys = [...SETTINGS.keys()];
-      const near = nearest(key, keys);
-      const hint = near === undefined ? `the settings are ${keys.join(', ')}` : `did you mean ${near}?`;
+    const known = VOLUME_KEYS.find((one) => one === key);
+    if (known === undefined) {
+      const near = nearest(key, VOLUME_KEYS);
+      const hint = near === undefined ? `the settings are ${VOLUME_KEYS.join(', ')}` : `did you mean ${near}?`;
       throw new UsageError(`"${key}" is not a setting of volumes: ${key === 'size' ? 'use "volume grow"' : hint}`);
     }
     if (!value) throw new UsageError(`"${text}" has no value: write ${key}=VALUE`);
     if (seen.has(key)) throw new UsageError(`"${key}" is given twice`);
     seen.add(key);
-    Object.assign(changes, parse(value));
+    Object.assign(changes, SETTINGS[known](value));
   }
   return changes;
 }
