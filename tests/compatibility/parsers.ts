@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { Command, CommanderError } from 'commander';
 import { type Build, terminal, words } from './verbs.ts';
 
-/** Gives the command tree of the program that a line begins with. `first` is the word after its name. */
-export type Parsers = Readonly<Record<string, (first?: string) => Command>>;
+/** Gives the command tree of the program that a line begins with. `args` are the words after its name. */
+export type Parsers = Readonly<Record<string, (args?: readonly string[]) => Command>>;
 
 const PARSED = new Error('parsed');
 
@@ -49,7 +49,7 @@ export async function parsersOf(root: string): Promise<Parsers> {
   const n3xd = await intercepted(() => import(join(root, 'packages/agent/src/main.ts')));
   const simulator = await intercepted(() => sim.run([], { out: () => undefined, err: () => undefined }));
   return {
-    n3xctl: (first) => disarmed(ctl.buildProgram(terminal(), first, first === 'k3s' ? '-V' : undefined)),
+    n3xctl: (args = []) => disarmed(ctl.buildProgram(terminal(), args, args[0] === 'k3s' ? '-V' : undefined)),
     n3xd: () => n3xd,
     'n3x-sim': () => simulator,
   };
@@ -59,7 +59,7 @@ export async function parsersOf(root: string): Promise<Parsers> {
 export async function refusalOf(parsers: Parsers, line: string): Promise<Error | undefined> {
   const [name = '', ...args] = words(line);
   try {
-    await parsers[name]?.(args[0]).parseAsync(args, { from: 'user' });
+    await parsers[name]?.(args).parseAsync(args, { from: 'user' });
     return new Error('it runs nothing');
   } catch (error) {
     if (!(error instanceof Error)) throw error;

@@ -42,7 +42,7 @@ export function words(line: string): string[] {
 export async function valuesOf(build: Build, line: string): Promise<Values> {
   const stop = new Error('parsed');
   let values: Values = {};
-  const program = build.buildProgram(terminal(), words(line)[0]).hook('preAction', (_, verb) => {
+  const program = build.buildProgram(terminal(), words(line)).hook('preAction', (_, verb) => {
     values = verb.optsWithGlobals();
     throw stop;
   });

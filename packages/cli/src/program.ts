@@ -8,6 +8,7 @@ import { Interrupted, reportJson, reportOf, reportText } from './output/error-re
 import { EXIT_CODE_MEANINGS, EXIT_CODES, ExitWith } from './output/exit-codes.ts';
 import { UsageError } from './sdk/errors/usage-error.ts';
 import type { Terminal } from './terminal/terminal.ts';
+import { declareDeferred } from './verbs/deferred.ts';
 import { HELP_LAYOUT, wantsAll } from './verbs/help.ts';
 import { commandNamed } from './verbs/spellings.ts';
 import { equivalentFlagOf, NEEDLESS_FLAGS, unknownCommand } from './verbs/unknown-command.ts';
@@ -25,11 +26,8 @@ function assertKnownVerb(noun: Command): string {
   throw unknownCommand(noun, word);
 }
 
-/**
- * Builds the command tree. `first` is the first word of the command line. If it is a frequent noun, only that noun's
- * commands are added.
- */
-export function buildProgram(terminal: Terminal, first?: string, versionFlags = '-V, --version'): Command {
+/** Builds the command tree: all of it, or as much as a command line with these `words` needs. */
+export function buildProgram(terminal: Terminal, words?: readonly string[], versionFlags = '-V, --version'): Command {
   const program = new Command('n3xctl')
     .description('Control an n3x cluster from any of its hosts, or from your laptop.')
     .usage('[options] <command>')
@@ -58,7 +56,7 @@ export function buildProgram(terminal: Terminal, first?: string, versionFlags = 
     .option('--help-all', 'show the help of a command with all its options')
     .addHelpText('beforeAll', ({ command }) => assertKnownVerb(command))
     .addHelpText('after', ({ command }) => (wantsAll(command) ? `\nExit codes:\n${EXIT_CODE_HELP}` : ''));
-  addCommands(program, terminal, first);
+  addCommands(program, terminal, words);
   return program;
 }
 
@@ -143,7 +141,7 @@ function withHelpFlag(argv: readonly string[]): string[] {
 /** Runs one command line, without the names of the interpreter and the program. Gives the exit code; never rejects. */
 export async function run(argv: readonly string[], terminal: Terminal): Promise<number> {
   // Global flags match anywhere in a line. So drop the global `--version` for `k3s`, whose verbs have their own.
-  const program = buildProgram(terminal, argv[0], argv.includes('k3s') ? '-V' : undefined);
+  const program = buildProgram(terminal, argv, argv.includes('k3s') ? '-V' : undefined);
   let failure: unknown;
   try {
     await program.parseAsync(withHelpFlag(argv), { from: 'user' });
@@ -154,6 +152,8 @@ export async function run(argv: readonly string[], terminal: Terminal): Promise<
       if (error.exitCode === 0) return EXIT_CODES.done;
       // The help was printed because no verb was given: nothing is left to say.
       if (error.code === 'commander.help') return EXIT_CODES.usage;
+      // The hint may name other verbs that have an option.
+      declareDeferred(program);
       failure = usageError(error, namedCommand(program, argv));
     } else {
       failure = error;

@@ -2,6 +2,7 @@
 
 import type { Command } from 'commander';
 import type { Terminal } from '../terminal/terminal.ts';
+import { declareDeferred } from '../verbs/deferred.ts';
 import { addApi } from './api/tree.ts';
 import { addAudit } from './audit/tree.ts';
 import { addBackups } from './backup/tree.ts';
@@ -30,7 +31,7 @@ import { addTofu } from './tofu/tree.ts';
 import { addTokens } from './token/tree.ts';
 import { addTop } from './top/tree.ts';
 import { addUi } from './ui/tree.ts';
-import { addRoles, addUsers } from './user/tree.ts';
+import { addGrants, addRoles, addUsers } from './user/tree.ts';
 import { addVms } from './vm/tree.ts';
 import { addVolumes } from './volume/tree.ts';
 import { addWhatif } from './whatif/tree.ts';
@@ -41,30 +42,15 @@ const NOUNS = {
   'Hosts:': [addHosts, addCluster, addTokens, addRollouts],
   'Watch and troubleshoot:': [addUi, addTop, addWork, addEvents, addDiagnosis, addNotify, addWhatif, addAudit],
   'Files and automation:': [addCollections, addFollows, addTofu, addK3s, addLocks, addApi],
-  'Users and access:': [addProjects, addUsers, addKeys, addPolicies, addRoles],
+  'Users and access:': [addProjects, addUsers, addKeys, addPolicies, addRoles, addGrants],
   'n3xctl itself:': [addContexts, addLogin, addManual, addGeneral],
 };
 
-/**
- * The nouns that scripts use most. If a command line begins with one of them, only that noun is added, which shortens
- * start-up.
- */
-const FREQUENT = new Map([
-  ['vm', addVms],
-  ['host', addHosts],
-  ['volume', addVolumes],
-  ['cluster', addCluster],
-  ['lock', addLocks],
-]);
-
-/**
- * Adds the commands to the program, in the order of the help. `first` is the first word of the command line. If it is a
- * frequent noun, only that noun is added.
- */
-export function addCommands(program: Command, terminal: Terminal, first = ''): void {
-  const only = FREQUENT.get(first);
+/** Adds the commands to the program, in the order of the help. With `words`, only the commands among them are complete. */
+export function addCommands(program: Command, terminal: Terminal, words?: readonly string[]): void {
   for (const [heading, nouns] of Object.entries(NOUNS)) {
     program.commandsGroup(heading);
-    for (const add of nouns) if ((only ?? add) === add) add(program, terminal);
+    for (const add of nouns) add(program, terminal);
   }
+  declareDeferred(program, words);
 }

@@ -2,6 +2,7 @@
 import { nearest } from '@n3x/core/base/near-miss';
 import type { Command } from 'commander';
 import { UsageError } from '../sdk/errors/usage-error.ts';
+import { declareDeferred } from './deferred.ts';
 import { commandNamed } from './spellings.ts';
 
 /** Words of other tools, and their names in n3xctl. The first that a noun has is suggested. */
@@ -36,6 +37,7 @@ function suggestion(parent: Command, word: string): string | undefined {
   const direct = resolveWord(parent, word);
   if (direct !== undefined) return direct;
   if (parent.parent === null) {
+    declareDeferred(parent);
     const nouns = parent.commands.filter(({ commands }) => commands.length > 0);
     const preferredNouns = nouns.filter((noun) => noun.name() === (word === 'status' ? 'cluster' : 'vm'));
     for (const noun of [...preferredNouns, ...nouns]) {

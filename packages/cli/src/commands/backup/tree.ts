@@ -2,7 +2,7 @@
 
 import { type Command, Option } from 'commander';
 import { MANAGERS } from '../../sdk/requests/choices.ts';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { type AddVerb, repeated, verbsOf, YES } from '../../verbs/verb.ts';
 import { NO_QUIESCE, QUIESCE } from '../volume/snapshot-tree.ts';
 
@@ -296,8 +296,7 @@ function addFilesAndGet(add: AddVerb): void {
     .option('--force', 'replace the file if it exists');
 }
 
-export function addBackups(program: Command, terminal: Terminal): void {
-  const noun = program.command('backup').description('back up VMs with restic, and restore them');
+export const addBackups = nounOf('backup', 'back up VMs with restic, and restore them', (noun, terminal) => {
   const add = verbsOf(noun, terminal);
   addTargets(verbsOf(noun.command('target').description('choose where backups go'), terminal));
   addSchedules(verbsOf(noun.command('schedule').description('make backups regularly'), terminal));
@@ -360,7 +359,7 @@ export function addBackups(program: Command, terminal: Terminal): void {
     examples: ['n3xctl backup cancel j1042'],
     load: async () => (await import('./jobs.ts')).cancel,
   }).argument('<job>', 'name of the job');
-}
+});
 
 /** Adds `vm export` and `vm import`. */
 export function addVmFiles(add: AddVerb): void {

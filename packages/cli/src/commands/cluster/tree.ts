@@ -1,7 +1,7 @@
 /** The verbs of the cluster. */
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { STRATEGIES, TEST_PARTS } from '../../sdk/requests/choices.ts';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { type AddVerb, repeated, verbsOf, YES } from '../../verbs/verb.ts';
 import { addClusterRestore } from '../backup/tree.ts';
 
@@ -22,8 +22,7 @@ const SETTINGS_HELP = `Settings:
 
 const TEST_FLAGS = ['host', 'pool', 'network', 'target', 'only', 'nixos', 'failover', 'withoutKvm'];
 
-export function addCluster(program: Command, terminal: Terminal): void {
-  const cluster = program.command('cluster').description('create, join, inspect and back up the cluster');
+export const addCluster = nounOf('cluster', 'create, join, inspect and back up the cluster', (cluster, terminal) => {
   const add = verbsOf(cluster, terminal);
   addMembership(add);
   add({
@@ -69,7 +68,7 @@ The VMs that ran start again by themselves when the hosts are back.`,
   addTest(add);
   addBackup(add);
   addClusterRestore(add);
-}
+});
 
 /** Adds `cluster init`, `join`, `status` and `leave`. */
 function addMembership(add: AddVerb): void {

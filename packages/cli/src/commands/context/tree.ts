@@ -4,6 +4,7 @@
  */
 import { type Command, Option } from 'commander';
 import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
 const CONTEXT = ['<context>', 'name of the context'] as const;
@@ -44,8 +45,8 @@ export function addLogin(program: Command, terminal: Terminal): void {
   });
 }
 
-export function addContexts(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('context').description('choose between remote clusters'), terminal);
+export const addContexts = nounOf('context', 'choose between remote clusters', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   add({
     name: 'create',
     description: 'add a cluster that you reach with ssh or with an API key',
@@ -107,4 +108,4 @@ export function addContexts(program: Command, terminal: Terminal): void {
     examples: ['n3xctl context ca > n3x-ca.pem'],
     load: async () => (await import('./whoami.ts')).ca,
   });
-}
+});

@@ -4,6 +4,7 @@ import { type Command, Option } from 'commander';
 import { HOST_ROLES } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { addAnnotate } from '../../verbs/annotate-verb.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { atOption } from '../../verbs/moment.ts';
 import { shapeArgument } from '../../verbs/shape-argument.ts';
 import { type AddVerb, repeated, verbsOf, YES } from '../../verbs/verb.ts';
@@ -19,8 +20,7 @@ const HOST_FLAKE = [
   'flake with the configurations of the hosts (default: the flake of the last rollout, as it is now)',
 ] as const;
 
-export function addHosts(program: Command, terminal: Terminal): void {
-  const host = program.command('host').description('inspect, change, drain and remove hosts');
+export const addHosts = nounOf('host', 'inspect, change, drain and remove hosts', (host, terminal) => {
   const add = verbsOf(host, terminal);
   add({
     name: 'list',
@@ -63,7 +63,7 @@ export function addHosts(program: Command, terminal: Terminal): void {
   addShape(host, terminal);
   addDevices(add);
   addOrphans(add, terminal);
-}
+});
 
 function addSystems(add: AddVerb): void {
   add({

@@ -1,14 +1,14 @@
 /** The verbs of images. */
 
-import { type Command, Option } from 'commander';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { Option } from 'commander';
+import { nounOf } from '../../verbs/deferred.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 import { NO_QUIESCE, QUIESCE } from '../volume/snapshot-tree.ts';
 
 const IMAGE = ['<image>', 'name of the image'] as const;
 
-export function addImages(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('image').description('keep disk images and ISOs for VMs'), terminal);
+export const addImages = nounOf('image', 'keep disk images and ISOs for VMs', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   add({
     name: 'create',
     description: 'add an image from a URL, a file, the catalogue or the disk of a VM',
@@ -59,4 +59,4 @@ export function addImages(program: Command, terminal: Terminal): void {
     examples: ['n3xctl image delete haos'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...IMAGE);
-}
+});

@@ -1,6 +1,6 @@
 /** Declares the `k3s` verbs, which manage k3s clusters in VMs. */
-import type { Command } from 'commander';
-import type { Terminal } from '../../terminal/terminal.ts';
+
+import { nounOf } from '../../verbs/deferred.ts';
 import { acceptFlag } from '../../verbs/spellings.ts';
 import { repeated, verbsOf, YES } from '../../verbs/verb.ts';
 
@@ -10,8 +10,8 @@ const RESUMABLE_NOTE =
   'This command takes the steps itself, through ssh, for up to 30m. If it is interrupted, run the same command again.';
 
 /** Adds `k3s`. */
-export function addK3s(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('k3s').description('run k3s clusters in VMs (experimental)'), terminal);
+export const addK3s = nounOf('k3s', 'run k3s clusters in VMs (experimental)', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   const create = add({
     name: 'create',
     description: 'create a k3s cluster with its VMs, network and tokens',
@@ -94,4 +94,4 @@ export function addK3s(program: Command, terminal: Terminal): void {
     verb.argument('<k3s>', 'name of the cluster');
     if (verb !== remove) verb.option('-i, --identity <file>', 'private ssh key to log in with');
   }
-}
+});

@@ -1,12 +1,12 @@
 /** Declares the `key` verbs, which manage API keys. */
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { USER_ROLES } from '../../sdk/requests/choices.ts';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 import { SCOPE_HELP, WHOLE_CLUSTER } from '../user/tree.ts';
 
-export function addKeys(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('key').description('manage the API keys of programs and people'), terminal);
+export const addKeys = nounOf('key', 'manage the API keys of programs and people', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   add({
     name: 'create',
     description: 'create an API key for a program, and print it once',
@@ -32,4 +32,4 @@ export function addKeys(program: Command, terminal: Terminal): void {
     examples: ['n3xctl key revoke ci', 'n3xctl key revoke ci --project shop', 'n3xctl key revoke 0102030405060708'],
     load: async () => (await import('./verbs.ts')).revoke,
   }).argument('<key-id>', 'its id, or the name of the key of a program');
-}
+});

@@ -1,12 +1,12 @@
 /** Declares the `lock` verbs. A claim is one holder's request for a lock. It holds the lock, or waits in its queue. */
 import type { Command } from 'commander';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { type AddVerb, verbsOf } from '../../verbs/verb.ts';
 
 const LOCK = ['<lock>', 'name of the lock'] as const;
 
-export function addLocks(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('lock').description('use locks and semaphores of the cluster'), terminal);
+export const addLocks = nounOf('lock', 'use locks and semaphores of the cluster', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   addClaimFlags(
     add({
       name: 'run',
@@ -37,7 +37,7 @@ N3X_LOCK_HOLDER.`,
     load: async () => (await import('./verbs.ts')).show,
   }).argument(...LOCK);
   addClaimVerbs(add);
-}
+});
 
 /** Adds the flags of a new claim. `holder` describes the default holder in the help. */
 function addClaimFlags(command: Command, holder: string): Command {

@@ -1,12 +1,11 @@
 /** Declares the `notify` verbs, which manage notification channels. */
-import type { Command } from 'commander';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { repeated, verbsOf } from '../../verbs/verb.ts';
 
 const CHANNEL = ['<channel>', 'name of the channel'] as const;
 
-export function addNotify(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('notify').description('send warnings to a webhook, ntfy or mail'), terminal);
+export const addNotify = nounOf('notify', 'send warnings to a webhook, ntfy or mail', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   add({
     name: 'create',
     description: 'create a channel that sends warnings and their end',
@@ -48,4 +47,4 @@ export function addNotify(program: Command, terminal: Terminal): void {
     examples: ['n3xctl notify delete phone'],
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...CHANNEL);
-}
+});

@@ -1,13 +1,12 @@
 /** Declares the `policy` verbs. */
-import type { Command } from 'commander';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
 const POLICY = ['<policy>', 'name of the policy'] as const;
 const FILE = ['<file>', 'statements in the Cedar language, or - for standard input'] as const;
 
-export function addPolicies(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('policy').description('refine the roles with Cedar policies'), terminal);
+export const addPolicies = nounOf('policy', 'refine the roles with Cedar policies', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   for (const [name, description] of [
     ['create', 'create a policy'],
     ['set', 'replace a policy, or create it'],
@@ -48,4 +47,4 @@ export function addPolicies(program: Command, terminal: Terminal): void {
     examples: ['n3xctl policy schema'],
     load: async () => (await import('./verbs.ts')).schema,
   });
-}
+});

@@ -1,8 +1,7 @@
 /** Declares the `project` verbs. */
-import type { Command } from 'commander';
 import { STRATEGIES } from '../../sdk/requests/choices.ts';
-import type { Terminal } from '../../terminal/terminal.ts';
 import { addAnnotate } from '../../verbs/annotate-verb.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { repeated, verbsOf } from '../../verbs/verb.ts';
 
 const PROJECT = ['<project>', 'name of the project'] as const;
@@ -13,8 +12,7 @@ const SETTINGS_HELP = `Settings:
   strategy=                      how to choose hosts for its VMs: ${STRATEGIES.join(', ')}
   KEY-                           remove a setting`;
 
-export function addProjects(program: Command, terminal: Terminal): void {
-  const project = program.command('project').description('group VMs into projects with quotas');
+export const addProjects = nounOf('project', 'group VMs into projects with quotas', (project, terminal) => {
   const add = verbsOf(project, terminal);
   add({
     name: 'create',
@@ -63,4 +61,4 @@ export function addProjects(program: Command, terminal: Terminal): void {
     load: async () => (await import('./verbs.ts')).remove,
   }).argument(...PROJECT);
   addAnnotate(add, 'project', async () => (await import('../../verbs/annotate.ts')).annotateProject);
-}
+});

@@ -1,10 +1,9 @@
 /** Declares `work list`. */
-import type { Command } from 'commander';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
-export function addWork(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('work').description('list all work that is under way'), terminal);
+export const addWork = nounOf('work', 'list all work that is under way', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   add({
     name: 'list',
     isDefault: true,
@@ -14,4 +13,4 @@ export function addWork(program: Command, terminal: Terminal): void {
     notes: 'It shows the work of all projects and hosts that you may see.',
     load: async () => (await import('./list.ts')).list,
   }).option('-f, --follow', 'keep printing work that begins, changes or ends');
-}
+});

@@ -1,6 +1,6 @@
 /** Declares the `secret` verbs. */
 import { type Command, Option } from 'commander';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
 const SECRET = ['<secret>', 'name of the secret'] as const;
@@ -25,8 +25,8 @@ function addValueFlags(command: Command): void {
     );
 }
 
-export function addSecrets(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('secret').description('give passwords and keys to VMs and hosts'), terminal);
+export const addSecrets = nounOf('secret', 'give passwords and keys to VMs and hosts', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   addValueFlags(
     add({
       name: 'create',
@@ -116,4 +116,4 @@ export function addSecrets(program: Command, terminal: Terminal): void {
     examples: ['n3xctl secret unlock < recovery-key.txt'],
     load: async () => (await import('./verbs.ts')).unlock,
   }).option('--file <file>', 'read the key from a file');
-}
+});

@@ -1,10 +1,9 @@
 /** Declares the `tofu` verbs, which install and run the provider for OpenTofu and Terraform. */
-import type { Command } from 'commander';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
-export function addTofu(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('tofu').description('manage the cluster with OpenTofu or Terraform'), terminal);
+export const addTofu = nounOf('tofu', 'manage the cluster with OpenTofu or Terraform', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   add({
     name: 'install',
     description: 'install the provider where "tofu init" finds it',
@@ -18,4 +17,4 @@ export function addTofu(program: Command, terminal: Terminal): void {
     examples: ['n3xctl tofu serve'],
     load: async () => (await import('./serve.ts')).serve,
   });
-}
+});

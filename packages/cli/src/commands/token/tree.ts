@@ -1,11 +1,11 @@
 /** Declares the `token` verbs, which manage join tokens. */
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { HOST_ROLES } from '../../sdk/requests/choices.ts';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
-export function addTokens(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('token').description('manage the tokens that let hosts join'), terminal);
+export const addTokens = nounOf('token', 'manage the tokens that let hosts join', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   add({
     name: 'create',
     description: 'create a token for one host, and print it',
@@ -29,4 +29,4 @@ export function addTokens(program: Command, terminal: Terminal): void {
     examples: ['n3xctl token revoke 0102030405060708'],
     load: async () => (await import('./verbs.ts')).revoke,
   }).argument('<token-id>', 'id of the token, from "n3xctl token list"');
-}
+});

@@ -2,6 +2,7 @@
 import { Argument, type Command, Option } from 'commander';
 import { USER_ROLES } from '../../sdk/requests/choices.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { verbsOf } from '../../verbs/verb.ts';
 
 const USER = ['<user>', 'name of the user'] as const;
@@ -17,8 +18,8 @@ function roleArgument(): Argument {
 }
 
 /** Adds the noun `user`. */
-export function addUsers(program: Command, terminal: Terminal): void {
-  const add = verbsOf(program.command('user').description('manage the people who use the cluster'), terminal);
+export const addUsers = nounOf('user', 'manage the people who use the cluster', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
   add({
     name: 'invite',
     description: 'print an invitation for one login, and create the user if necessary',
@@ -74,23 +75,27 @@ export function addUsers(program: Command, terminal: Terminal): void {
     const harm = name === 'disable' || name === 'delete' ? ({ destructive: true } as const) : {};
     add({ name, description, ...harm, examples: [`n3xctl user ${name} dev`], load }).argument(...USER);
   }
-}
+});
 
-/** Adds the noun `role`, and `grant`, `revoke` and `can`. */
-export function addRoles(program: Command, terminal: Terminal): void {
-  const addToRole = verbsOf(program.command('role').description('show what the roles allow'), terminal);
-  addToRole({
+/** Adds the noun `role`. */
+export const addRoles = nounOf('role', 'show what the roles allow', (noun, terminal) => {
+  const add = verbsOf(noun, terminal);
+  add({
     name: 'list',
     description: 'list the roles',
     examples: ['n3xctl role list'],
     load: async () => (await import('./roles.ts')).list,
   });
-  addToRole({
+  add({
     name: 'show',
     description: 'show the actions of a role',
     examples: ['n3xctl role show deploy'],
     load: async () => (await import('./roles.ts')).show,
   }).addArgument(roleArgument());
+});
+
+/** Adds `grant`, `revoke` and `can`. */
+export function addGrants(program: Command, terminal: Terminal): void {
   const add = verbsOf(program, terminal);
   for (const [name, description] of [
     ['grant', 'give a role to a user'],

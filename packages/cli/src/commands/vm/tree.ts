@@ -2,8 +2,8 @@
 
 import { type Command, Option } from 'commander';
 import { EXPLAINED_AS_OF } from '../../sdk/requests/choices.ts';
-import type { Terminal } from '../../terminal/terminal.ts';
 import { addAnnotate } from '../../verbs/annotate-verb.ts';
+import { defer, nounOf } from '../../verbs/deferred.ts';
 import { EARLIER_FORMS_HEADING } from '../../verbs/help.ts';
 import { atOption } from '../../verbs/moment.ts';
 import { shapeArgument } from '../../verbs/shape-argument.ts';
@@ -24,8 +24,7 @@ const VMS_OR_SETS = ['<vm...>', 'names of the VMs or sets'] as const;
 /** What `--wait` waits for, as the help says it. */
 const UNTIL_READY = { until: 'the guests are ready with the change' };
 
-export function addVms(program: Command, terminal: Terminal): void {
-  const vm = program.command('vm').description('create, run and log into virtual machines');
+export const addVms = nounOf('vm', 'create, run and log into virtual machines', (vm, terminal) => {
   vm.addHelpText('after', '\nSee also "n3xctl snapshot", "n3xctl backup" and "n3xctl volume".');
   const add = verbsOf(vm, terminal);
   addEverydayVerbs(add);
@@ -43,32 +42,10 @@ export function addVms(program: Command, terminal: Terminal): void {
   addSets(add, verbsOf(vm.command('sets').description('list the sets of VMs'), terminal));
   vm.commandsGroup('MicroVMs from before n3x:');
   addAdoption(add);
-}
+});
 
-function addEverydayVerbs(add: AddVerb): void {
-  const create = withVmFlags(
-    add({
-      name: 'create',
-      description: 'create a VM, or a set of VMs with --count',
-      work: { until: 'the guest has booted' },
-      common: '--image --iso --flake --vcpu --memory --disk --volume --net --forward --ssh-key --host --wait'.split(
-        ' ',
-      ),
-      examples: [
-        'n3xctl vm create web --wait',
-        'n3xctl vm create db --vcpu 2 --memory 4G --volume data:20G:/var/lib/postgresql --forward 5432',
-        'n3xctl vm create site --flake github:me/vms#site --wait',
-        'n3xctl vm create deb --image debian/13 --disk 20G --wait',
-        'n3xctl vm create win --iso win11 --os windows --disk 80G',
-        'n3xctl vm create web --count 3 --apart app=web --label app=web',
-      ],
-      notes: `A VM without --flake gets user networking and a login for your ssh keys.
-Repeating the command changes nothing. "n3xctl vm update" changes a VM.
-A path given as a flake must exist at the same place on the host that builds the guest.`,
-      load: async () => (await import('./create.ts')).create,
-    }).argument('<name>', 'name of the new VM or set'),
-    'create',
-  )
+function addCreateFlags(create: Command): void {
+  withVmFlags(create, 'create')
     .addOption(new Option('--like <vm>', 'copy the settings of this VM or set, but not its data').conflicts('flake'))
     .option('--no-start', 'create the VM, but do not start it')
     .addOption(new Option('--dry-run', 'show the host that the VM would get, and change nothing').conflicts('wait'))
@@ -76,6 +53,28 @@ A path given as a flake must exist at the same place on the host that builds the
       new Option('--count <n>', 'create a set of n separate VMs: NAME-0, NAME-1 and so on').helpGroup('Sets of VMs:'),
     );
   acceptFlag(create, '--replicas <n>', 'count');
+}
+
+function addEverydayVerbs(add: AddVerb): void {
+  const create = add({
+    name: 'create',
+    description: 'create a VM, or a set of VMs with --count',
+    work: { until: 'the guest has booted' },
+    common: '--image --iso --flake --vcpu --memory --disk --volume --net --forward --ssh-key --host --wait'.split(' '),
+    examples: [
+      'n3xctl vm create web --wait',
+      'n3xctl vm create db --vcpu 2 --memory 4G --volume data:20G:/var/lib/postgresql --forward 5432',
+      'n3xctl vm create site --flake github:me/vms#site --wait',
+      'n3xctl vm create deb --image debian/13 --disk 20G --wait',
+      'n3xctl vm create win --iso win11 --os windows --disk 80G',
+      'n3xctl vm create web --count 3 --apart app=web --label app=web',
+    ],
+    notes: `A VM without --flake gets user networking and a login for your ssh keys.
+Repeating the command changes nothing. "n3xctl vm update" changes a VM.
+A path given as a flake must exist at the same place on the host that builds the guest.`,
+    load: async () => (await import('./create.ts')).create,
+  }).argument('<name>', 'name of the new VM or set');
+  defer(create, addCreateFlags);
   add({
     name: 'list',
     description: 'list the VMs of the project',
@@ -183,46 +182,46 @@ function addAccess(add: AddVerb): void {
 }
 
 function addChanges(add: AddVerb): void {
-  withVmFlags(
-    add({
-      name: 'update',
-      description: 'change a VM or set',
-      destructive: true,
-      means: 'set',
-      work: UNTIL_READY,
-      common:
-        '--vcpu --memory --iso --add-net --add-forward --add-label --host --max-loss --at-next-start --rebuild --dry-run --wait'.split(
-          ' ',
-        ),
-      examples: [
-        'n3xctl vm update web --memory 2G --wait',
-        'n3xctl vm update db --memory 8G --at-next-start',
-        'n3xctl vm update app --after db --after dns',
-        'n3xctl vm update web --add-label env=test --remove-label old --add-forward 443',
-        'n3xctl vm update web --host any --forward none',
-        'n3xctl vm update site --rebuild --wait',
-      ],
-      notes: `What you leave out stays as it is. If a new build does not get ready, the VM rolls back to the last one.
+  const update = add({
+    name: 'update',
+    description: 'change a VM or set',
+    destructive: true,
+    means: 'set',
+    work: UNTIL_READY,
+    common:
+      '--vcpu --memory --iso --add-net --add-forward --add-label --host --max-loss --at-next-start --rebuild --dry-run --wait'.split(
+        ' ',
+      ),
+    examples: [
+      'n3xctl vm update web --memory 2G --wait',
+      'n3xctl vm update db --memory 8G --at-next-start',
+      'n3xctl vm update app --after db --after dns',
+      'n3xctl vm update web --add-label env=test --remove-label old --add-forward 443',
+      'n3xctl vm update web --host any --forward none',
+      'n3xctl vm update site --rebuild --wait',
+    ],
+    notes: `What you leave out stays as it is. If a new build does not get ready, the VM rolls back to the last one.
 A repeatable option replaces its whole list: --label app=web leaves that label only. --add-label and --remove-label keep
 the other labels. Such a pair also exists for --module and for each repeatable option of placement. To remove a setting:
   --host any, --zone any, --system any
   --forward none                      also for every other option that is repeatable
   --max-loss none, --disk-rate none, --disk-iops none
   --strategy default                  also for every other option with a default`,
-      load: async () => (await import('./update.ts')).update,
-    })
-      .argument(...VM_OR_SET)
-      .addOption(new Option('--dry-run', 'show the change and its consequences, and change nothing').conflicts('wait'))
-      .addOption(new Option(...AT_NEXT_START).conflicts('rebuild'))
-      .option('--rebuild', 'build again, for a flake that has changed'),
-    'update',
-  )
-    .option('--no-disposable', 'remove --disposable')
-    .option('--no-carry-secrets', 'remove --carry-secrets, and the copies')
-    .option('--no-host-access', 'remove --host-access')
-    .option('--no-reserve', 'remove --reserve')
-    .option('--no-switch', 'remove --switch')
-    .option('--no-emulate', 'remove --emulate');
+    load: async () => (await import('./update.ts')).update,
+  })
+    .argument(...VM_OR_SET)
+    .addOption(new Option('--dry-run', 'show the change and its consequences, and change nothing').conflicts('wait'))
+    .addOption(new Option(...AT_NEXT_START).conflicts('rebuild'))
+    .option('--rebuild', 'build again, for a flake that has changed');
+  defer(update, () =>
+    withVmFlags(update, 'update')
+      .option('--no-disposable', 'remove --disposable')
+      .option('--no-carry-secrets', 'remove --carry-secrets, and the copies')
+      .option('--no-host-access', 'remove --host-access')
+      .option('--no-reserve', 'remove --reserve')
+      .option('--no-switch', 'remove --switch')
+      .option('--no-emulate', 'remove --emulate'),
+  );
   add({
     name: 'edit',
     description: 'change a VM or set in your editor ($VISUAL or $EDITOR)',

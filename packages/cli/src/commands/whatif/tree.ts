@@ -1,6 +1,6 @@
 /** Declares the `whatif` verbs. */
 import { Argument, type Command, Option } from 'commander';
-import type { Terminal } from '../../terminal/terminal.ts';
+import { nounOf } from '../../verbs/deferred.ts';
 import { repeated, verbsOf } from '../../verbs/verb.ts';
 import { withRolloutFlags } from '../rollout/tree.ts';
 import { withVmFlags } from '../vm/spec-flags.ts';
@@ -13,8 +13,7 @@ function withSimulationFlags(command: Command): Command {
     .option('--check', 'exit with 12 unless every VM runs again and nothing gets stuck');
 }
 
-export function addWhatif(program: Command, terminal: Terminal): void {
-  const noun = program.command('whatif').description('try a failure or a change on a copy of the cluster');
+export const addWhatif = nounOf('whatif', 'try a failure or a change on a copy of the cluster', (noun, terminal) => {
   const add = verbsOf(noun, terminal);
   withSimulationFlags(
     add({
@@ -76,4 +75,4 @@ The file has the body of POST /v1/rollouts as YAML or JSON, for example "flake: 
     examples: ['n3xctl whatif last', 'n3xctl whatif last n2'],
     load: async () => (await import('./last.ts')).last,
   }).argument('[host]', 'name of the host (default: the last lost host)');
-}
+});

@@ -3,6 +3,7 @@
  * new flag automatically becomes a new option. The Nix module, its reference documentation and the validation of a
  * flake's output are all derived from this table.
  */
+
 import { DECLARED_KINDS, type DeclaredKind } from '@n3x/core/model/collection/collection';
 import { REPLICAS_MAX } from '@n3x/core/model/volume/protection';
 import { Command, type Option } from 'commander';
@@ -10,6 +11,7 @@ import { STRATEGIES } from '../../../sdk/requests/choices.ts';
 import { RESOURCES } from '../../../sdk/requests/project-settings.ts';
 import { VM_FLAGS } from '../../../sdk/requests/vm-flags.ts';
 import type { Terminal } from '../../../terminal/terminal.ts';
+import { declareDeferred } from '../../../verbs/deferred.ts';
 import { addBackups } from '../../backup/tree.ts';
 import { addDevice } from '../../device/tree.ts';
 import { addImages } from '../../image/tree.ts';
@@ -274,6 +276,7 @@ function optionsByKind(program: Command): Record<DeclaredKind, [name: string, op
 export function flakeGroups(terminal: Terminal): Group[] {
   const program = new Command();
   for (const add of [addNetworks, addProjects, addBackups, addImages, addDevice, addVms]) add(program, terminal);
+  declareDeferred(program);
   const byKind = optionsByKind(program);
   return DECLARED_KINDS.map((kind) => ({ kind, name: byKind[kind][0], options: [...byKind[kind][1], EXTRA] }));
 }
