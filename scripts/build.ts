@@ -4,10 +4,10 @@
  */
 
 import { spawnSync } from 'node:child_process';
-import { copyFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { copyFile, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { basename, dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type BuildOptions, build, type Plugin } from 'esbuild';
+import { type BuildOptions, build, type Plugin, transform } from 'esbuild';
 import { buildManual } from './manual/site.ts';
 import { bundlePage } from './page.ts';
 
@@ -17,89 +17,118 @@ const EXTERNAL = ['level', 'bufferutil', 'utf-8-validate'];
 /** CommonJS modules in the bundle may require Node's own modules. */
 const BANNER =
   "import { createRequire as n3xRequire } from 'node:module';\nconst require = n3xRequire(import.meta.url);";
-/** n3xd in several files, because it loads some of them late or never, which saves memory. */
-const DAEMON: BuildOptions = {
-  format: 'esm',
-  splitting: true,
-  outExtension: { '.js': '.mjs' },
-  banner: { js: BANNER },
-};
-/** Libraries that few verbs of n3xctl use. Each gets a file of its own, because every start reads all of the main file. */
-const LATE_LIBRARIES = /^(?:@grpc\/grpc-js|@peculiar\/x509|@scure\/base|protobufjs|reflect-metadata|tar-stream)$/;
-const COMMON: BuildOptions = {
-  bundle: true,
+const OUTPUT = {
   platform: 'node',
   target: 'node26',
-  external: EXTERNAL,
   // Keep names, for stack traces, and lines short enough to locate them.
   minifyWhitespace: true,
   minifySyntax: true,
   lineLimit: 160,
-  legalComments: 'linked',
   logLevel: 'warning',
+} as const;
+/** Both programs are split into chunks, because they load much of their code late or never. */
+const CHUNKS: BuildOptions = {
+  ...OUTPUT,
+  bundle: true,
+  external: EXTERNAL,
+  format: 'esm',
+  splitting: true,
+  outExtension: { '.js': '.mjs' },
 };
-const lateLibraries: Plugin = {
-  name: 'late libraries',
-  setup({ onResolve, onEnd, initialOptions: { outdir = '' } }) {
-    const importers = new Map<string, string>();
-    const fileOf = (name: string) => `${name.replace('@', '').replace('/', '-')}.cjs`;
-    onResolve({ filter: LATE_LIBRARIES }, ({ path, resolveDir }) => {
-      importers.set(path, resolveDir);
-      return { path: `./${fileOf(path)}`, external: true };
-    });
-    onEnd(async () => {
-      for (const [name, resolveDir] of importers) {
-        const stdin = { contents: `module.exports = require('${name}');`, resolveDir };
-        await build({ ...COMMON, stdin, format: 'cjs', outfile: join(outdir, fileOf(name)) });
-      }
-    });
-  },
-};
-/** n3xctl in one file, which starts faster. `compiled.mjs` runs it as a function. */
-const CLIENT: BuildOptions = {
-  format: 'cjs',
-  outExtension: { '.js': '.cjs' },
-  banner: { js: '(function (require, __dirname) {' },
-  footer: { js: '})' },
-  define: { 'import.meta.dirname': '__dirname' },
-  supported: { 'dynamic-import': false },
-  plugins: [lateLibraries],
-};
+/** V8 compiles these command lines in advance. They use most of what the others use too, and end at a socket where nobody listens. */
+const USUAL_LINES = ['vm list', 'vm create compiled --memory 1G', '__complete -- vm show web', '--help'];
 
-/** Code with only ASCII characters. */
+/**
+ * Code with only ASCII characters. V8 uses two bytes per character for a whole file if any character is beyond Latin-1. esbuild
+ * escapes such characters, but not in regular expressions.
+ */
 function escaped(code: string): string {
   return code.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-for (const { folder, program, threads, options } of [
-  {
-    folder: 'agent',
-    program: 'n3xd',
-    threads: { 'user-data-thread': 'api/user-data/user-data-thread.ts' },
-    options: DAEMON,
-  },
-  { folder: 'cli', program: 'n3xctl', threads: {}, options: CLIENT },
-]) {
+/** n3xd has a file for each chunk. */
+async function bundleDaemon(source: string, outdir: string): Promise<void> {
+  const { outputFiles } = await build({
+    ...CHUNKS,
+    entryPoints: {
+      n3xd: join(source, 'main.ts'),
+      'user-data-thread': join(source, 'api/user-data/user-data-thread.ts'),
+    },
+    outdir,
+    banner: { js: BANNER },
+    legalComments: 'linked',
+    write: false,
+  });
+  for (const { path, text } of outputFiles) await writeFile(path, path.endsWith('.mjs') ? escaped(text) : text);
+}
+
+/**
+ * Keeps all that `start` imports in one chunk, because every command loads it. esbuild makes a chunk of the modules that the same
+ * late imports reach. So each of those imports `start` too.
+ */
+function startInOneChunk(start: string): Plugin {
+  return {
+    name: 'start in one chunk',
+    setup({ onResolve, onLoad, resolve }) {
+      onResolve({ filter: /^(?:\.|@n3x\/)/ }, async ({ path, kind, resolveDir }) => {
+        if (kind !== 'dynamic-import') return undefined;
+        const found = await resolve(path, { kind: 'import-statement', resolveDir });
+        return { errors: found.errors, namespace: 'late', path: relative(dirname(start), found.path) };
+      });
+      onLoad({ filter: /./, namespace: 'late' }, ({ path }) => ({
+        contents: `import './${basename(start)}'; export * from './${path}';`,
+        resolveDir: dirname(start),
+      }));
+    },
+  };
+}
+
+/** n3xctl has its chunks as functions in one file, from which `compiled.mjs` takes those that a command needs. */
+async function bundleClient(source: string, outdir: string): Promise<void> {
+  const { outputFiles } = await build({
+    ...CHUNKS,
+    entryPoints: [join(source, 'main.ts')],
+    outdir,
+    define: { 'import.meta.dirname': '__dirname' },
+    plugins: [startInOneChunk(join(source, 'program.ts'))],
+    legalComments: 'external',
+    write: false,
+  });
+  const chunks = outputFiles.filter(({ path }) => path.endsWith('.mjs'));
+  const functions = await Promise.all(
+    chunks.map(async ({ path, text }) => {
+      const { code } = await transform(text, { ...OUTPUT, format: 'cjs', supported: { 'dynamic-import': false } });
+      return { name: `./${basename(path)}`, text: `(function (module, require, __dirname) {${escaped(code)}});\n` };
+    }),
+  );
+  const places: Record<string, number[]> = {};
+  let start = 0;
+  let line = 0;
+  for (const { name, text } of functions) {
+    places[name] = [line, start, text.length];
+    start += text.length;
+    line += text.split('\n').length - 1;
+  }
+  const notices = new Set(outputFiles.filter((file) => !chunks.includes(file)).map(({ text }) => text));
+  await writeFile(join(outdir, 'n3xctl.cjs'), functions.map(({ text }) => text).join(''));
+  await writeFile(join(outdir, 'n3xctl.cjs.LEGAL.txt'), [...notices].join('\n'));
+  await writeFile(join(outdir, 'n3xctl.json'), JSON.stringify(places));
+  await writeFile(join(outdir, 'n3xctl.v8'), '');
+  const program = join(outdir, 'n3xctl.mjs');
+  await copyFile(join(source, 'compiled.mjs'), program);
+  for (const words of USUAL_LINES) {
+    const env = { N3X_COMPILE: '1', N3X_SOCKET: '/dev/null' };
+    spawnSync(process.execPath, [program, ...words.split(' ')], { env, stdio: 'ignore' });
+  }
+}
+
+for (const [folder, bundle] of Object.entries({ agent: bundleDaemon, cli: bundleClient })) {
   const source = fileURLToPath(new URL(`packages/${folder}/src`, ROOT));
   const outdir = fileURLToPath(new URL(`packages/${folder}/dist`, ROOT));
   await mkdir(outdir, { recursive: true });
   // The manual is built only when it has changed.
   for (const name of await readdir(outdir)) if (name !== 'manual') await rm(join(outdir, name), { recursive: true });
-  await build({
-    entryPoints: Object.entries({ [program]: 'main.ts', ...threads }).map(([out, path]) => ({
-      out,
-      in: join(source, path),
-    })),
-    outdir,
-    ...COMMON,
-    ...options,
-  });
-  // V8 uses two bytes per character for a whole file if any character is beyond Latin-1. esbuild escapes such
-  // characters, but not in regular expressions.
-  for (const file of (await readdir(outdir)).filter((name) => /\.[cm]js$/.test(name))) {
-    const path = join(outdir, file);
-    await writeFile(path, escaped(await readFile(path, 'utf8')));
-  }
+  await bundle(source, outdir);
   // Modules look for their scripts and Nix files in their own folder. In a bundle, that is the folder of the bundle.
   for (const script of (await readdir(source, { recursive: true })).filter((name) => /\.(?:sh|pl|nix)$/.test(name))) {
     await copyFile(join(source, script), join(outdir, basename(script)));
@@ -108,11 +137,3 @@ for (const { folder, program, threads, options } of [
 
 await writeFile(new URL('packages/cli/dist/page.json', ROOT), await bundlePage());
 await buildManual(fileURLToPath(ROOT));
-
-const client = fileURLToPath(new URL('packages/cli/dist/n3xctl.mjs', ROOT));
-await copyFile(new URL('packages/cli/src/compiled.mjs', ROOT), client);
-// The command uses most of what the others use too. It fails, because nobody listens there.
-spawnSync(process.execPath, [client, '--socket', '/dev/null', 'vm', 'create', 'compiled', '--memory', '1G'], {
-  env: { ...process.env, N3X_COMPILE: '1' },
-  stdio: 'ignore',
-});
