@@ -54,7 +54,7 @@ import { copyVolume } from './volumes/volume-copy.ts';
 import { ownFiles } from './volumes/volume-data.ts';
 import { VolumeStore } from './volumes/volume-store.ts';
 
-/** Time in ms between two checks of the pools. */
+/** Time in ms between two checks that each pool answers and has room. They also read the volumes that have changed. */
 const POLL_MS = 5_000;
 /** Maximum number of concurrent copies into one pool, counted separately for volumes and for snapshots. Others wait. */
 const MAX_COPIES = 2;
@@ -181,6 +181,7 @@ export class VolumeDriver implements VolumePort {
 
   /** Reports the pools even if nothing has changed, for a new listener. */
   observeAgain(): void {
+    this.store.wake();
     void this.#watcher.observeAndReport();
   }
 
@@ -212,7 +213,7 @@ export class VolumeDriver implements VolumePort {
       await this.store.link(linkOf(`${volume.name}.img`), found.image);
     }
     for (const volume of volumes) await this.store.stamp(volume, vm.epoch);
-    if (volumes.length > 0) void this.observe();
+    if (volumes.length > 0) void this.observe(volumes);
   }
 
   /** Call this before a guest gets a volume. It ends the sharing of files with snapshots, if it can without a copy. */
@@ -278,8 +279,10 @@ export class VolumeDriver implements VolumePort {
     throw new DriverFailure('VolumeMissing', `this host does not have the snapshot ${from.snapshot}`, true);
   }
 
-  /** Checks the pools, and resolves once their current content is reported. */
-  observe(): Promise<void> {
+  /** Reads these volumes, or else all, and resolves once the content of the pools is reported. */
+  observe(volumes?: readonly Pick<HostVolume, 'uid'>[]): Promise<void> {
+    if (volumes === undefined) this.store.wake();
+    for (const { uid } of volumes ?? []) this.store.wake(uid);
     return this.#watcher.observe();
   }
 
@@ -328,6 +331,7 @@ export class VolumeDriver implements VolumePort {
   async close(): Promise<void> {
     // A poll may hang with its disk.
     void this.#watcher.stop();
+    this.store.events.close();
     await this.abortCopies();
     await Promise.all(this.#working);
   }
@@ -345,7 +349,7 @@ export class VolumeDriver implements VolumePort {
 
   async #inspect(): Promise<FoundVolumes> {
     const { pools, journal } = this.#options;
-    const found = await this.store.list((uid, error) => this.#logUnreadable(uid, error));
+    const found = await this.store.survey((uid, error) => this.#logUnreadable(uid, error));
     const failedBefore = this.#failedPools;
     this.#failedPools = found.failed?.map(({ pool }) => pool) ?? [];
     for (const failed of found.failed ?? []) {
@@ -384,7 +388,7 @@ export class VolumeDriver implements VolumePort {
       }
     }
     // Report the action's effect first, so that whoever learns of the completion finds current facts.
-    await this.observe();
+    await this.observe([volume]);
     if (!this.#watcher.isStopped) this.#options.onDone(token, outcome);
   }
 
@@ -466,7 +470,7 @@ export class VolumeDriver implements VolumePort {
         signal,
         source,
         base: await findBase(this.snapshots, base),
-        onDurable: () => void this.observe(),
+        onDurable: () => void this.observe([volume]),
       });
       if (received) logReceived(this.#options.journal, { volume: volume.uid, from: source.name }, received, began);
     });

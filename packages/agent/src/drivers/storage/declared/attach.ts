@@ -83,8 +83,7 @@ async function vacate({ store }: DeclaredHost, volume: FoundVolume): Promise<voi
 /** Call this when a guest has ended. It unmounts what an earlier release has mounted for it, and measures its folders. */
 export async function afterStop({ layout, store }: DeclaredHost, name: string): Promise<void> {
   const shares = (await readPlacesRecord(layout, name)).attached.filter(({ isShare }) => isShare);
-  for (const volume of shares.length === 0 ? [] : await store.withPaths()) {
-    if (!shares.some(({ uid }) => uid === volume.uid)) continue;
+  for (const volume of await store.withPaths(shares)) {
     if (volume.stamp.fsType === 'share') await unmountShare(volume.image);
     else void remeasure(volume).catch(() => undefined);
   }
@@ -96,8 +95,7 @@ export async function detachDeclared(host: DeclaredHost, name: string, kept: rea
   await rm(layout.path(name, STAGING), { recursive: true, force: true });
   const { attached } = await readPlacesRecord(layout, name);
   const gone = attached.filter(({ uid }) => !kept.includes(uid));
-  for (const volume of gone.length === 0 ? [] : await store.withPaths())
-    if (gone.some(({ uid }) => uid === volume.uid)) await vacate(host, volume);
+  for (const volume of await store.withPaths(gone)) await vacate(host, volume);
   for (const { uid, declared, isShare } of attached) {
     const path = await hostPath(layout, name, declared.path);
     if (await isVolumeLink(path)) await unlink(path);

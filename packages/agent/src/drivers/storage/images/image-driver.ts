@@ -17,7 +17,7 @@ import type { SnapshotImages } from '../pools/snapshot-images.ts';
 import type { ImageSink, ImageStore } from './image-store.ts';
 
 /**
- * In ms: the interval between two checks of the pools, the interval between two reports of progress, and the wait for
+ * In ms: the interval between two listings of the pools, the interval between two reports of progress, and the wait for
  * actions when n3xd ends.
  */
 const POLL_MS = 10_000;
@@ -50,9 +50,9 @@ export class ImageDriver implements ImagePort {
   readonly #slots = { download: new Slots(4), upload: new Slots(4), snapshot: new Slots(1), fetch: new Slots(2) };
   readonly #running = new Set<{ readonly id: string; readonly abort: AbortController }>();
   readonly #watcher = new Watcher({
-    inspect: async () => {
+    inspect: () => {
       this.uploads.sweep();
-      return (await this.#options.store.list()).map(({ directory: _d, driver: _r, isOwn: _o, ...found }) => found);
+      return this.#options.store.survey();
     },
     report: (images) => this.#options.deliver({ type: 'imagesObserved', images }),
     onError: (error) => this.#options.journal.log('error', 'image.lookFailed', { error: String(error) }),
@@ -65,6 +65,7 @@ export class ImageDriver implements ImagePort {
 
   /** Starts to watch. If it already does, it reports all images again, as a new member needs. */
   observeAgain(): void {
+    this.#options.store.wake();
     if (!this.#watcher.isStopped) void this.#watcher.start();
   }
 
@@ -85,6 +86,7 @@ export class ImageDriver implements ImagePort {
       const isLocalFailure = !outcome.ok && (running.abort.signal.aborted || outcome.reason === 'Unsupported');
       const reported = isLocalFailure ? { ...outcome, retriable: true } : outcome;
       // Report the action's effect first, so that whoever learns of the completion finds current facts.
+      this.#options.store.wake(id);
       await this.#watcher.observe();
       if (!this.#watcher.isStopped) this.#options.deliver({ type: 'imageDone', token, outcome: reported });
     });

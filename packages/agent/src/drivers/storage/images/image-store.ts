@@ -22,10 +22,12 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn, readIfThere } from '../../../base/files.ts';
 import { type MemberView, readMark } from '../../../base/mark.ts';
 import { findOwner } from '../../../base/owner.ts';
+import { DEEP_REST_MS } from '../../../base/sleepers.ts';
 import { requirePoolSpace } from '../copy/copy-link.ts';
 import { removeReceipt } from '../copy/copy-receipt.ts';
 import { clearInPool } from '../pools/own-files.ts';
 import { IMAGE_FILE, usableFreeBytes } from '../pools/pool-driver.ts';
+import { PoolWatch, unsettled } from '../pools/pool-watch.ts';
 import type { PooledImage } from '../pools/snapshot-images.ts';
 import { VolumePlaces } from '../volumes/volume-places.ts';
 import type { LeftoverVolume, VolumeStore } from '../volumes/volume-store.ts';
@@ -83,6 +85,8 @@ export class ImageStore {
   readonly #volumes: VolumeStore;
   readonly #marks: VolumePlaces;
   readonly #member: MemberView | undefined;
+  /** The images of each pool, by their directories. */
+  readonly #watches = new Map<string, PoolWatch<ObservedImage[]>>();
   /** The running copies into volumes. They are tracked so that no two count on the same free space. */
   readonly #copies = new Set<{ readonly pool: string; readonly bytes: number }>();
 
@@ -100,6 +104,27 @@ export class ImageStore {
   async list(only?: string): Promise<ImagePlace[]> {
     const found = this.#volumes.pools.map(({ name }) => this.#placesIn(name, only).catch(() => []));
     return (await Promise.all(found)).flat();
+  }
+
+  /** Like {@link list}, but reads only what has changed, and what {@link wake} names. */
+  async survey(): Promise<ObservedImage[]> {
+    const surveyPool = async (pool: string): Promise<ObservedImage[]> => {
+      const look = async (id: string, directory: string) => {
+        const found = await this.#read(pool, id, directory);
+        if (found === undefined) return unsettled([]);
+        return { found: [found], restMs: DEEP_REST_MS, paths: [directory, join(directory, RECORD_FILE)] };
+      };
+      const entries = await this.#directoriesIn(pool);
+      const watch = this.#watches.getOrInsertComputed(pool, () => new PoolWatch(this.#volumes.events));
+      const looks = entries.map(({ id, directory }) => [`${id} ${directory}`, () => look(id, directory)] as const);
+      return (await watch.pass(new Map(looks))).flat();
+    };
+    return (await Promise.all(this.#volumes.pools.map(({ name }) => surveyPool(name).catch(() => [])))).flat();
+  }
+
+  /** The next survey reads the images with this id, or without one all. */
+  wake(id?: string): void {
+    for (const watch of this.#watches.values()) watch.wake((key) => id === undefined || key.startsWith(`${id} `));
   }
 
   /** A whole image of this host. Rejects with `ImageMissing`. */
@@ -247,31 +272,34 @@ export class ImageStore {
   }
 
   async #placesIn(pool: string, only: string | undefined): Promise<ImagePlace[]> {
-    const { reads } = this.#volumes;
-    const folder = join(this.#volumes.pool(pool), IMAGES_FOLDER);
     const places: ImagePlace[] = [];
-    for (const name of await reads.run(pool, () => namesIn(folder))) {
-      const id = ENTRY.exec(name)?.[1];
-      const directory = join(folder, name);
-      // With `only`, skip all other ids.
-      if (id === undefined || id !== (only ?? id)) continue;
-      const read = async (): Promise<ImagePlace> => {
-        const mark = await readMark(directory);
-        const content = await contentIn(directory);
-        const found = { id, pool, ...(mark && { mark }), ...(content && { content }) };
-        return { ...found, directory, driver: this.#volumes.driver(pool), isOwn: await this.#marks.isOwn(directory) };
-      };
-      // Skip an unreadable image, so that it does not hide the others. The cluster then learns that this host no longer
-      // finds it.
-      places.push(
-        ...(await reads.run(pool, () =>
-          read().then(
-            (place) => [place],
-            () => [],
-          ),
-        )),
-      );
+    for (const { id, directory } of await this.#directoriesIn(pool)) {
+      const found = id === (only ?? id) ? await this.#read(pool, id, directory) : undefined;
+      if (found === undefined) continue;
+      const isOwn = await this.#volumes.reads.run(pool, () => this.#marks.isOwn(directory));
+      places.push({ ...found, directory, driver: this.#volumes.driver(pool), isOwn });
     }
     return places;
+  }
+
+  async #directoriesIn(pool: string): Promise<Pick<ImagePlace, 'id' | 'directory'>[]> {
+    const folder = join(this.#volumes.pool(pool), IMAGES_FOLDER);
+    return (await this.#volumes.reads.run(pool, () => namesIn(folder))).flatMap((name) => {
+      const id = ENTRY.exec(name)?.[1];
+      return id === undefined ? [] : { id, directory: join(folder, name) };
+    });
+  }
+
+  /**
+   * Undefined for an unreadable image, so that it does not hide the others. The cluster then learns that this host no
+   * longer finds it.
+   */
+  #read(pool: string, id: string, directory: string): Promise<ObservedImage | undefined> {
+    const read = async (): Promise<ObservedImage> => {
+      const mark = await readMark(directory);
+      const content = await contentIn(directory);
+      return { id, pool, ...(mark && { mark }), ...(content && { content }) };
+    };
+    return this.#volumes.reads.run(pool, () => read().catch(() => undefined));
   }
 }

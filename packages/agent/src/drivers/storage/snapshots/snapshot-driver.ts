@@ -16,7 +16,7 @@ import type { RunningGuest } from '../../guests/running-guests.ts';
 import { LiveCopies } from './live-copies.ts';
 import { type TakeContext, takeSnapshot } from './snapshot-take.ts';
 
-/** Time in ms between two checks of the pools. */
+/** Time in ms between two listings of the pools. They read only the snapshots that have changed. */
 const POLL_MS = 10_000;
 /**
  * Minimum time in ms between two checks while a view is open, because a view fills its pool as fast as its guest
@@ -54,7 +54,7 @@ export class SnapshotDriver implements SnapshotPort {
   readonly #dropErrors = new Map<string, string>();
   #hasViews = false;
   readonly #watcher = new Watcher({
-    inspect: () => this.#options.snapshots.list((id, error) => this.#logUnreadable(id, error)),
+    inspect: () => this.#options.snapshots.survey((id, error) => this.#logUnreadable(id, error)),
     report: (found) => {
       this.#hasViews = found.some(({ isView, isWhole }) => isView === true && isWhole);
       this.#options.onObserved(found);
@@ -66,7 +66,7 @@ export class SnapshotDriver implements SnapshotPort {
   constructor(options: SnapshotDriverOptions) {
     this.#options = options;
     this.#copies = options.copies ?? new LiveCopies(options.journal);
-    options.snapshots.onProgress = () => void this.observe();
+    options.snapshots.onProgress = () => void this.#watcher.observe();
   }
 
   /** Starts to watch. The first report follows. */
@@ -79,6 +79,7 @@ export class SnapshotDriver implements SnapshotPort {
 
   /** Reports the snapshots even if nothing has changed, for a new listener. */
   observeAgain(): void {
+    this.#options.snapshots.wake();
     void this.#watcher.observeAndReport();
   }
 
@@ -104,13 +105,15 @@ export class SnapshotDriver implements SnapshotPort {
       if (action.type === 'drop' && !outcome.ok) this.#dropErrors.set(id, outcome.message);
       else this.#dropErrors.delete(id);
       // Report the action's effect first, so that whoever learns of the completion finds current facts.
-      await this.observe();
+      this.#options.snapshots.wake(id);
+      await this.#watcher.observe();
       if (!this.#watcher.isStopped) this.#options.onDone(token, outcome);
     });
   }
 
-  /** Checks the pools, and resolves once their current content is reported. */
+  /** Reads all snapshots, and resolves once they are reported. */
   observe(): Promise<void> {
+    this.#options.snapshots.wake();
     return this.#watcher.observe();
   }
 
@@ -121,7 +124,8 @@ export class SnapshotDriver implements SnapshotPort {
   async remains(id: string, isOwn: (mark: Mark) => boolean): Promise<string | undefined> {
     const wasBusy = this.#queue.keys().has(id);
     let problem = this.#dropErrors.get(id);
-    const found = await this.#options.snapshots.list((unreadable, error) => {
+    this.#options.snapshots.wake(id);
+    const found = await this.#options.snapshots.survey((unreadable, error) => {
       if (unreadable === id) problem ??= describeError(error);
     });
     const isHere = found.some((one) => one.id === id && one.mark !== undefined && isOwn(one.mark));

@@ -19,7 +19,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { basename, dirname, join } from 'node:path';
-import { isForgottenSnapshot } from '@n3x/core/host/marks';
+import { isForgottenSnapshot, ownMarks } from '@n3x/core/host/marks';
 import type { Moment } from '@n3x/core/model/snapshot/snapshot';
 import { type HostVolume, snapshotIdSchema, volumeUidSchema } from '@n3x/core/model/volume/volume';
 import type { ObservedSnapshot, PartRef } from '@n3x/core/ports/snapshots';
@@ -29,12 +29,14 @@ import { DriverFailure } from '../../../base/failure.ts';
 import { exists, namesIn } from '../../../base/files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
 import { type MemberView, readMark } from '../../../base/mark.ts';
+import { DEEP_REST_MS } from '../../../base/sleepers.ts';
 import { TrackedDisk } from '../changes/tracked-disk.ts';
 import { flatten, isLayer, removeLayer } from '../copy/image-layer.ts';
 import { clearInPool } from '../pools/own-files.ts';
 import type { Pool } from '../pools/pool.ts';
 import { IMAGE_FILE } from '../pools/pool-driver.ts';
 import type { PoolReads } from '../pools/pool-reads.ts';
+import { type PoolLook, PoolWatch, unsettled } from '../pools/pool-watch.ts';
 import type { PooledImage, SnapshotImages } from '../pools/snapshot-images.ts';
 import type { FoundVolume } from '../volumes/volume-data.ts';
 import { VolumePlaces } from '../volumes/volume-places.ts';
@@ -76,6 +78,8 @@ export class SnapshotStore implements SnapshotImages {
   readonly #marks: VolumePlaces;
   readonly #member: MemberView | undefined;
   readonly #queue = new KeyedQueue();
+  /** By the id, followed by what else a look depends on. */
+  readonly #watch: PoolWatch<ObservedSnapshot[]>;
   /** The ids in each pool when it could last be read. */
   readonly #lastSeen = new Map<string, readonly string[]>();
   readonly spares = new SpareTrees((pool, uid) => this.#partsOf(pool, uid));
@@ -87,15 +91,47 @@ export class SnapshotStore implements SnapshotImages {
     this.#volumes = volumes;
     this.#marks = new VolumePlaces(member);
     this.#member = member;
+    this.#watch = new PoolWatch(volumes.events);
   }
 
-  /** All snapshots, whoever created them. An unreadable one goes to `onError` and is left out. */
-  async list(onError: (id: string, error: unknown) => void): Promise<ObservedSnapshot[]> {
-    const groups = new Map<string, { observed: Pick<ObservedSnapshot, 'id' | 'mark'>; places: SnapshotDirectory[] }>();
-    const onFailed = (pool: string, error: unknown): void => {
+  /** Reads all snapshots, whoever created them. An unreadable one goes to `onError` and is left out. */
+  list(onError: (id: string, error: unknown) => void): Promise<ObservedSnapshot[]> {
+    this.wake();
+    return this.survey(onError);
+  }
+
+  /** Like {@link list}, but reads only views and what has changed. It has the effect of this store's methods at once. */
+  async survey(onError: (id: string, error: unknown) => void): Promise<ObservedSnapshot[]> {
+    const places = await this.#listDirectories((pool, error) => {
       for (const id of this.#lastSeen.get(pool) ?? []) onError(id, error);
-    };
-    for (const place of await this.#listDirectories(onFailed)) {
+    });
+    const member = this.#member?.();
+    const own = JSON.stringify(member && ownMarks(member.state, member.hostId));
+    const looks = Map.groupBy(places, ({ id }) => id)
+      .entries()
+      .map(([id, ofId]) => [`${id} ${own} ${ofId.map(({ path }) => path)}`, () => this.#look(ofId, onError)] as const);
+    return (await this.#watch.pass(new Map(looks))).flat();
+  }
+
+  /** The next survey reads the snapshots with this id, or without one all. */
+  wake(id?: string): void {
+    this.#watch.wake((key) => id === undefined || key.startsWith(`${id} `));
+  }
+
+  /** Runs a change of a snapshot after the earlier ones. */
+  #inTurn<T>(id: string, work: () => Promise<T>): Promise<T> {
+    return this.#queue.run(id, () => work().finally(() => this.wake(id)));
+  }
+
+  /** Reads the snapshots in directories with one id. */
+  async #look(
+    directories: readonly SnapshotDirectory[],
+    onError: (id: string, error: unknown) => void,
+  ): Promise<PoolLook<ObservedSnapshot[]>> {
+    const groups = new Map<string, { observed: Pick<ObservedSnapshot, 'id' | 'mark'>; places: SnapshotDirectory[] }>();
+    const paths = directories.flatMap(({ path }) => [path, join(path, RECORD_FILE)]);
+    let mayRest = true;
+    for (const place of directories) {
       try {
         const mark = await this.#volumes.reads.run(place.pool, () => readMark(place.path));
         const isOwn = await this.#isOwn(place);
@@ -106,6 +142,7 @@ export class SnapshotStore implements SnapshotImages {
         group.places.push(place);
         groups.set(key, group);
       } catch (error) {
+        mayRest = false;
         onError(place.id, error);
       }
     }
@@ -113,6 +150,9 @@ export class SnapshotStore implements SnapshotImages {
     for (const { observed, places } of groups.values()) {
       try {
         const { record } = await mergeRecords(this.#volumes.reads, places);
+        // A view ends without a sign. So does the absence of an image.
+        if (record === undefined || record.state === 'view') mayRest = false;
+        for (const part of record?.parts ?? []) paths.push(this.#image(places, part).directory);
         const isOpen = record?.state === 'view' && (await this.#areViewsOpen(places, record));
         const isWhole = isOpen || record?.state === 'whole';
         const { moment, used, comparedPercent } = isWhole ? record : {};
@@ -127,10 +167,11 @@ export class SnapshotStore implements SnapshotImages {
           ...(record?.isUsedUp && { isUsedUp: true }),
         });
       } catch (error) {
+        mayRest = false;
         onError(observed.id, error);
       }
     }
-    return snapshots;
+    return mayRest ? { found: snapshots, paths, restMs: DEEP_REST_MS } : unsettled(snapshots);
   }
 
   /** Whether this host has the whole snapshot. */
@@ -149,7 +190,7 @@ export class SnapshotStore implements SnapshotImages {
     if (part === undefined) return undefined;
     const image = this.#image(places, part);
     // If the part is a layer, turn it into a plain image first.
-    await this.#queue.run(snapshot, () => flatten(image));
+    await this.#inTurn(snapshot, () => flatten(image));
     const folder = await FolderPart.in(image.directory);
     return { ...image, pool: part.pool, ...(folder && { folder }) };
   }
@@ -180,13 +221,13 @@ export class SnapshotStore implements SnapshotImages {
       if (place.pool !== pool || !(await this.#isOwn(place))) continue;
       const find = () => VolumeView.in(join(place.path, uid), this.#volumes.driver(pool));
       // Look once before queueing, because snapshots without a view of this volume may be busy for hours.
-      if (await find()) await this.#queue.run(place.id, async () => (await find())?.keepVolume());
+      if (await find()) await this.#inTurn(place.id, async () => (await find())?.keepVolume());
     }
   }
 
   /** Ends the views of a snapshot. What is left serves as the base of a later one. */
   release(id: string): Promise<void> {
-    return this.#queue.run(id, async () => {
+    return this.#inTurn(id, async () => {
       const { places, record } = await this.#find(id);
       if (record?.state !== 'view') return;
       for (const { view, pool, directory } of await this.#views(places, record)) {
@@ -199,7 +240,7 @@ export class SnapshotStore implements SnapshotImages {
 
   /** Ends a whole snapshot, and deletes its names for the files of one part, which `volume` has too. */
   useUp({ snapshot, uid }: PartRef, volume: FoundVolume): Promise<void> {
-    return this.#queue.run(snapshot, async () => {
+    return this.#inTurn(snapshot, async () => {
       const { places, record } = await this.#find(snapshot);
       const part = record?.parts.find((one) => one.uid === uid && one.pool === volume.pool);
       if (part === undefined || (record?.state !== 'whole' && record?.isUsedUp !== true)) return;
@@ -265,7 +306,7 @@ export class SnapshotStore implements SnapshotImages {
     volumes: readonly HostVolume[],
     fill: (to: readonly PooledImage[]) => Promise<Moment>,
   ): Promise<void> {
-    return this.#queue.run(id, async () => {
+    return this.#inTurn(id, async () => {
       await this.#checkPools(volumes);
       if ((await this.#find(id, volumes)).record?.state === 'whole') return;
       try {
@@ -281,7 +322,7 @@ export class SnapshotStore implements SnapshotImages {
   }
 
   receive(id: string, volumes: readonly HostVolume[]): Promise<readonly PooledImage[] | undefined> {
-    return this.#queue.run(id, async () => {
+    return this.#inTurn(id, async () => {
       await this.#checkPools(volumes);
       let found = await this.#find(id, volumes);
       if (found.record?.state === 'received' || found.record?.state === 'whole') {
@@ -298,16 +339,17 @@ export class SnapshotStore implements SnapshotImages {
   }
 
   progress(id: string, copiedBytes: number): Promise<void> {
-    return this.#queue.run(id, async () => {
+    return this.#inTurn(id, async () => {
       const { places, record } = await this.#find(id);
       if (record?.state !== 'partial') return;
       await writeRecords(places, { ...record, copiedBytes });
+      this.wake(id);
       this.onProgress();
     });
   }
 
   finish(id: string, comparedPercent?: number): Promise<void> {
-    return this.#queue.run(id, async () => {
+    return this.#inTurn(id, async () => {
       const { places, record } = await this.#find(id);
       if (record === undefined) throw new DriverFailure('VolumeMissing', `the copy of snapshot ${id} is gone`, true);
       await this.#seal(places, { ...record, comparedPercent });
@@ -316,7 +358,7 @@ export class SnapshotStore implements SnapshotImages {
 
   /** Deletes a snapshot, whole or not. It writes nothing, so it also works in a full pool. */
   drop(id: string): Promise<void> {
-    return this.#queue.run(id, () => this.#drop(id));
+    return this.#inTurn(id, () => this.#drop(id));
   }
 
   /** Names the place where a pool keeps its snapshots, for messages. */
@@ -395,7 +437,7 @@ export class SnapshotStore implements SnapshotImages {
     const places = await this.#listDirectories();
     const sweepPool = async (poolName: string): Promise<void> => {
       for (const { id, pool, path } of places.filter((place) => place.pool === poolName)) {
-        await this.#queue.run(id, async () => {
+        await this.#inTurn(id, async () => {
           const names = await this.#volumes.reads.run(pool, () => namesIn(path));
           if (names.every((name) => name.endsWith('.tmp'))) await clearInPool(this.#volumes.pool(pool), path);
         });

@@ -54,7 +54,8 @@ async function checkCopyRoom(
   // The empty space in replaced volumes and old copies, which no guest will fill.
   const { unfillableMib = 0 } = snapshotVolumes.find((one) => one.pool === pool) ?? {};
   const { reserveMib = 0, overcommit = 1 } = store.pools.find(({ name }) => name === pool) ?? {};
-  const volumes = overcommit > 1 ? [] : (await store.list(() => undefined)).volumes.filter((one) => one.pool === pool);
+  const volumes =
+    overcommit > 1 ? [] : (await store.survey(() => undefined)).volumes.filter((one) => one.pool === pool);
   const unwrittenMib = volumes.reduce(
     (sum, { sizeMib = 0, usedBytes }) => sum + Math.max(0, sizeMib - usedBytes / MIB),
     0,

@@ -35,6 +35,10 @@ export function placeOf(pool: string, name: string): Place | undefined {
   return { uid, kind, path: join(pool, name) };
 }
 
+function pathOf(pool: string, base: string, kind: PlaceKind): string {
+  return join(pool, kind === 'volume' ? base : `.${base}.${kind}`);
+}
+
 /**
  * Finds the directories of volumes in a pool. Each has a mark: a file that names the cluster and host that created it.
  * `pool` is always the path of the pool's directory.
@@ -63,8 +67,11 @@ export class VolumePlaces {
 
   /** This host's directory of a volume. Undefined when it does not exist. */
   async own(pool: string, uid: string, kind: PlaceKind): Promise<string | undefined> {
-    for (const place of await this.all(pool)) {
-      if (place.uid === uid && place.kind === kind && (await this.isOwn(place.path))) return place.path;
+    const plain = pathOf(pool, uid, kind);
+    if ((await exists(plain)) && (await this.isOwn(plain))) return plain;
+    for (const name of await namesIn(pool)) {
+      const place = name.includes(`${uid}@`) ? placeOf(pool, name) : undefined;
+      if (place?.uid === uid && place.kind === kind && (await this.isOwn(place.path))) return place.path;
     }
     return undefined;
   }
@@ -73,9 +80,8 @@ export class VolumePlaces {
   async ownOrFree(pool: string, uid: string, kind: PlaceKind): Promise<string> {
     const own = await this.own(pool, uid, kind);
     if (own !== undefined) return own;
-    const pathOf = (base: string): string => join(pool, kind === 'volume' ? base : `.${base}.${kind}`);
-    const plain = pathOf(uid);
-    return (await exists(plain)) ? pathOf(`${uid}@${randomBytes(4).toString('hex')}`) : plain;
+    const plain = pathOf(pool, uid, kind);
+    return (await exists(plain)) ? pathOf(pool, `${uid}@${randomBytes(4).toString('hex')}`, kind) : plain;
   }
 
   /** Marks a directory as created by this host. */

@@ -31,8 +31,9 @@ import { DriverFailure, FileRefused } from '../../../base/failure.ts';
 import { exists, isFull, isMissing, unlessCode, unlessMissing } from '../../../base/files.ts';
 import { discard, makeReadOnlyFor, replaceLink, trustedEntry } from '../../../base/guarded-files.ts';
 import { KeyedQueue } from '../../../base/keyed-queue.ts';
-import { type MemberView, readMark } from '../../../base/mark.ts';
+import { HOST_MARK_FILE, type MemberView, readMark } from '../../../base/mark.ts';
 import type { Owner } from '../../../base/owner.ts';
+import { DEEP_REST_MS, DOZE_MS } from '../../../base/sleepers.ts';
 import { ChangeLog } from '../changes/change-log.ts';
 import { requirePoolSpace } from '../copy/copy-link.ts';
 import { COPY_FILE, CopyImage, readCopy } from '../copy/copy-store.ts';
@@ -44,14 +45,16 @@ import { makeFileSystem } from '../pools/file-system.ts';
 import { clearInPool } from '../pools/own-files.ts';
 import type { Pool } from '../pools/pool.ts';
 import { IMAGE_FILE, LENT_FILE, type PoolDriver, usableFreeBytes } from '../pools/pool-driver.ts';
+import { PoolEvents } from '../pools/pool-events.ts';
 import type { PoolMarks } from '../pools/pool-marks.ts';
 import { PoolReads } from '../pools/pool-reads.ts';
+import type { PoolLook } from '../pools/pool-watch.ts';
 import { FILL_FILE, type FillProgress, isAwaitedFill, readFillProgress, writeFillProgress } from './fill-progress.ts';
-import { surveyPools } from './pool-survey.ts';
+import { PoolSurvey, type SurveyContext, surveyPools } from './pool-survey.ts';
 import { poolDriver } from './pool-types.ts';
 import { isPooled, OWN, pooledPath, readSite } from './site.ts';
 import { leaveSite, park, settleSite } from './site-moves.ts';
-import { readStamp, type Stamp, writeStamp } from './stamp.ts';
+import { readStamp, STAMP_FILE, type Stamp, writeStamp } from './stamp.ts';
 import type { FoundVolume } from './volume-data.ts';
 import { createFolder, measureFolder, ownFiles, readVolume, unpack } from './volume-data.ts';
 import { type Place, type PlaceKind, VolumePlaces } from './volume-places.ts';
@@ -105,7 +108,10 @@ export interface Filling {
 export class VolumeStore {
   /** Limits the time of reads. Code that scans all pools must use it, so that one pool cannot hold up the others. */
   readonly reads: PoolReads;
+  /** Tells of changes in the pools. */
+  readonly events: PoolEvents;
   readonly #options: VolumeStoreOptions;
+  readonly #surveys: readonly PoolSurvey[];
   readonly #places: VolumePlaces;
   readonly #drivers = new Map<string, PoolDriver>();
   readonly #queue = new KeyedQueue();
@@ -116,6 +122,17 @@ export class VolumeStore {
     this.#options = options;
     this.reads = options.reads ?? new PoolReads();
     this.#places = new VolumePlaces(options.member);
+    this.events = new PoolEvents(options.pools);
+    const context: SurveyContext = {
+      reads: this.reads,
+      places: this.#places,
+      marks: options.marks,
+      events: this.events,
+      driver: (pool) => this.driver(pool),
+      prepare: (pool) => this.#markOldVolumes(pool),
+      read: (pool, place) => this.#observe(pool, place),
+    };
+    this.#surveys = options.pools.map((pool) => new PoolSurvey(context, pool));
   }
 
   get pools(): readonly Pool[] {
@@ -202,11 +219,12 @@ export class VolumeStore {
     return readVolume({ uid, pool, directory, driver: this.driver(pool), poolPath: this.pool(pool) });
   }
 
-  /** This host's volumes that have a site or hold the files of a share, in the pools that work. */
-  async withPaths(): Promise<FoundVolume[]> {
+  /** This host's volumes that have a site or hold the files of a share, in the pools that work. `among` limits it to some. */
+  async withPaths(among?: readonly Pick<HostVolume, 'uid'>[]): Promise<FoundVolume[]> {
     const all: FoundVolume[] = [];
-    for (const { name: pool, ...rest } of this.pools) {
+    for (const { name: pool, ...rest } of among?.length === 0 ? [] : this.pools) {
       for (const { uid, kind, path } of await this.#placesIn({ name: pool, ...rest })) {
+        if (among?.some((one) => one.uid === uid) === false) continue;
         const read = async () =>
           kind === 'volume' && (await this.#places.isOwn(path)) ? this.#read({ uid, pool }, path) : undefined;
         const found = await this.reads.run(pool, read).catch(() => undefined);
@@ -218,7 +236,7 @@ export class VolumeStore {
 
   /** Runs `work` in the volume's turn, once no move of its data is half done. Rejects with `VolumeMissing`. */
   change<T>(volume: Pick<HostVolume, 'uid' | 'pool'>, work: (found: FoundVolume) => Promise<T>): Promise<T> {
-    return this.#queue.run(volume.uid, async () => {
+    return this.#inTurn(volume.uid, async () => {
       let found = await this.find(volume);
       if (found?.site !== undefined && (await settleSite(found.sited))) found = await this.find(volume);
       if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${volume.uid} is gone`, true);
@@ -268,34 +286,54 @@ export class VolumeStore {
     await leaveSite(found.sited);
   }
 
-  /** Everything in the pools. Unreadable volumes go to `onError`. Never rejects. */
+  /** Reads everything in the pools. Unreadable volumes go to `onError`. Never rejects. */
   list(onError: (uid: string, error: unknown) => void): Promise<FoundVolumes> {
-    const read = async (pool: string, { uid, path }: Place): Promise<ObservedVolume | undefined> => {
-      const found = await this.#read({ uid, pool }, path);
-      if (found !== undefined) {
-        const { epoch, usedBytes, sizeMib, stamp, fsType = stamp.fsType, way } = found;
-        return {
-          uid,
-          pool,
-          epoch,
-          usedBytes,
-          sizeMib,
-          fsType,
-          ...(stamp.move && { move: stamp.move }),
-          ...(stamp.released && { released: stamp.released }),
-          ...(way && { way }),
-        };
-      }
+    this.wake();
+    return this.survey(onError);
+  }
+
+  /**
+   * Like {@link list}, but reads only what has changed. It has the effect of this store's methods at once, and what guests
+   * and other programs do within seconds.
+   */
+  survey(onError: (uid: string, error: unknown) => void): Promise<FoundVolumes> {
+    return surveyPools(this.#surveys, onError);
+  }
+
+  /** The next survey reads this volume, or without a uid all. */
+  wake(uid?: string): void {
+    for (const survey of this.#surveys) survey.wake(uid);
+  }
+
+  /** Runs a change of a volume after the earlier ones. */
+  #inTurn<T>(uid: string, work: () => Promise<T>): Promise<T> {
+    return this.#queue.run(uid, () => work().finally(() => this.wake(uid)));
+  }
+
+  async #observe(pool: string, { uid, path }: Place): Promise<PoolLook<ObservedVolume> | undefined> {
+    const volume = await this.#read({ uid, pool }, path);
+    if (volume === undefined) {
       // An image without a valid stamp still has its data, so it must count as unreadable and not as missing.
       const hasData = (await isPooled(path, true)) || (await this.driver(pool).size(path)) !== undefined;
       if (!hasData || (await readStamp(path))?.uid === uid) return undefined;
       throw new DriverFailure('VolumeUnstamped', `${path} has an image without the stamp of volume ${uid}`, true);
+    }
+    const { epoch, usedBytes, sizeMib, stamp, fsType = stamp.fsType, way, files = volume.image } = volume;
+    const found = {
+      uid,
+      pool,
+      epoch,
+      usedBytes,
+      sizeMib,
+      fsType,
+      ...(stamp.move && { move: stamp.move }),
+      ...(stamp.released && { released: stamp.released }),
+      ...(way && { way }),
     };
-    const parts = { reads: this.reads, places: this.#places, marks: this.#options.marks, read, onError };
-    return surveyPools(
-      { ...parts, driver: (pool) => this.driver(pool), prepare: (pool) => this.#markOldVolumes(pool) },
-      this.pools,
-    );
+    // A device fills without a sign, and the image of a share is unmounted without one.
+    const givesSigns = volume.driver instanceof DirectoryPool && stamp.fsType !== 'share';
+    const paths = [path, join(path, STAMP_FILE), join(path, HOST_MARK_FILE), files];
+    return { found, paths, restMs: givesSigns ? DEEP_REST_MS : DOZE_MS };
   }
 
   /** The directories in a pool. None if it has failed, which {@link list} reports. */
@@ -340,13 +378,14 @@ export class VolumeStore {
     return found;
   }
 
-  /** Marks this host as the creator of its older volumes, which record none. */
-  async #markOldVolumes(pool: Pool): Promise<void> {
+  /** Marks this host as the creator of its older volumes, which record none. Resolves with whether that is done. */
+  async #markOldVolumes(pool: Pool): Promise<boolean> {
     const { marks, member } = this.#options;
-    if (marks === undefined || member?.() === undefined || this.#poolsWithMarkedVolumes.has(pool.name)) return;
+    if (marks === undefined || member === undefined || this.#poolsWithMarkedVolumes.has(pool.name)) return true;
+    if (member() === undefined) return false;
     // This is undefined while the pool's disk is not mounted. The next call tries again.
     const hasOld = await marks.ownsUnnamed(pool);
-    if (hasOld === undefined) return;
+    if (hasOld === undefined) return false;
     if (hasOld) {
       for (const { path } of await this.#places.all(pool.path)) {
         if ((await readMark(path)) === undefined) await this.#places.sign(path);
@@ -354,6 +393,7 @@ export class VolumeStore {
       await marks.named(pool.name);
     }
     this.#poolsWithMarkedVolumes.add(pool.name);
+    return true;
   }
 
   /** Creates an empty volume. An existing one stays as it is. Anything else in its place is refused. */
@@ -415,7 +455,7 @@ export class VolumeStore {
     fill: (driver: PoolDriver, directory: string) => Promise<number>,
     source?: string,
   ): Promise<void> {
-    return this.#queue.run(volume.uid, async () => {
+    return this.#inTurn(volume.uid, async () => {
       if ((await this.find(volume)) !== undefined) return;
       const directory = await this.directory(volume);
       if (await exists(directory)) {
@@ -463,7 +503,7 @@ export class VolumeStore {
 
   /** Enlarges a volume to its `sizeMib`. Rejects with `VolumeMissing` when it is not here. */
   grow({ uid, pool, sizeMib }: HostVolume): Promise<FoundVolume> {
-    return this.#queue.run(uid, async () => {
+    return this.#inTurn(uid, async () => {
       const found = await this.find({ uid, pool });
       if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${uid} is gone`, true);
       await ownFiles(found);
@@ -503,7 +543,7 @@ export class VolumeStore {
 
   /** Removes a volume, and everything left of creating or copying it. With `isSuperseded`, another pool has it and its site. */
   remove(volume: Pick<HostVolume, 'uid' | 'pool'>, isSuperseded = false): Promise<void> {
-    return this.#queue.run(volume.uid, async () => {
+    return this.#inTurn(volume.uid, async () => {
       if (!isSuperseded) await this.#giveUpSite(volume);
       await this.#throwAway(volume, 'volume');
       await this.#throwAway(volume, 'copy');
@@ -534,7 +574,7 @@ export class VolumeStore {
    * Undefined when that copy has already become the volume, which may have changed since.
    */
   openCopy(volume: Pick<HostVolume, 'uid' | 'pool'>, move: number): Promise<CopyImage | undefined> {
-    return this.#queue.run(volume.uid, async () => {
+    return this.#inTurn(volume.uid, async () => {
       if ((await this.find(volume))?.stamp.move === move) return undefined;
       const pool = await this.preparePool(volume.pool);
       const directory = await this.directory(volume, 'copy');
@@ -549,7 +589,7 @@ export class VolumeStore {
    * such copy.
    */
   accept(volume: Pick<HostVolume, 'uid' | 'pool'>, move: number): Promise<void> {
-    return this.#queue.run(volume.uid, async () => {
+    return this.#inTurn(volume.uid, async () => {
       const pool = this.pool(volume.pool);
       const directory = await this.directory(volume);
       const copyDirectory = await this.directory(volume, 'copy');
@@ -583,7 +623,7 @@ export class VolumeStore {
 
   /** Removes only the copy of a volume. */
   discard(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<void> {
-    return this.#queue.run(volume.uid, () => this.#throwAway(volume, 'copy'));
+    return this.#inTurn(volume.uid, () => this.#throwAway(volume, 'copy'));
   }
 
   /**
@@ -606,7 +646,7 @@ export class VolumeStore {
       }
       if (kind === 'new' && isAwaitedFill(this.#options.member?.(), uid)) continue;
       // Wait for its turn: a volume that is being created right now is not a leftover.
-      await this.#queue.run(uid, async () => {
+      await this.#inTurn(uid, async () => {
         await this.#removeLeftovers({ uid, pool: pool.name }, [kind]);
         // It is empty if the crash came before its mark.
         await rmdir(path).catch(() => undefined);
@@ -651,7 +691,7 @@ export class VolumeStore {
 
   /** Writes the epoch of a VM that is about to start next to the image. Durable when it resolves. */
   stamp(volume: AttachedVolume, epoch: number): Promise<void> {
-    return this.#queue.run(volume.uid, async () => {
+    return this.#inTurn(volume.uid, async () => {
       const found = await this.find(volume);
       if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${volume.uid} is gone`, true);
       if (found.epoch < epoch || found.stamp.released !== undefined)
@@ -664,7 +704,7 @@ export class VolumeStore {
    * that transfer. Durable when it resolves.
    */
   stampReleased(volume: HostVolume, released: number): Promise<void> {
-    return this.#queue.run(volume.uid, async () => {
+    return this.#inTurn(volume.uid, async () => {
       const found = await this.find(volume);
       if (found !== undefined) await writeStamp(found.directory, { ...found.stamp, released });
     });
