@@ -33,7 +33,7 @@ import { childEnvironment, exec } from '../../base/exec.ts';
 import { exists, isMissing, readIfThere, unlessMissing } from '../../base/files.ts';
 import { discard, randomSibling } from '../../base/guarded-files.ts';
 import { inlineScript } from '../../base/inline-script.ts';
-import { FREEZER, SYSTEM_CALLS } from './locked-script.ts';
+import { FREEZER, SYSTEM_CALLS, WAITER } from './locked-script.ts';
 import { hundredths } from './watchdog.ts';
 
 /** Directory of units that disappear at the next boot; systemd.unit(5). */
@@ -271,7 +271,7 @@ export class FenceDirectory {
 
   #watchdogArguments(deadline: number): readonly string[] {
     const { state, units } = this.#otherDirectories;
-    return [this.path, String(deadline), `${FENCE_VARIABLE}=${this.id}`, state, units, FREEZER, SYSTEM_CALLS];
+    return [this.path, String(deadline), `${FENCE_VARIABLE}=${this.id}`, state, units, FREEZER, WAITER, SYSTEM_CALLS];
   }
 
   /** Wraps the command of a fenced VM's process in the gate, so that it fails when the deadline has passed. */

@@ -31,17 +31,19 @@ sub signaller {
       $said .= "$vm $pid " . ($DELAY - $left) . "\n";
     }
     syswrite $report, $said if $said;
+    $wait = 0 if rest($LONGEST_REST, $orders);
   }
 }
 
 sub reader {
   close $orders;
   close $report;
-  my ($told, $listed_at, $longest_grace) = ('', -1000, 0);
+  my ($told, $longest_grace) = ('', 0);
   for (;;) {
+    my @changes = watch('.', 'freezes');
     tell_deadline($order);
     my $now = now();
-    if ($now >= $listed_at + 100 || ($listed_at < $deadline && $now >= $deadline)) {
+    if (until_listing('freezes') <= 0 || ($listed_at < $deadline && $now >= $deadline)) {
       my @vms = freezable();
       my $list = join ' ', 'vms', map { join ':', @$_ } @vms;
       syswrite $order, ($told = $list) . "\n" if $list ne $told;
@@ -53,7 +55,8 @@ sub reader {
     my $is_needless = ($counts ne '' && $counts ne $name) || $now > $deadline + $longest_grace + 4 * $SLICE;
     exit 0 if getppid != $parent && $is_needless;
     my $left = $deadline - $now;
-    my @reports = lines($reports, $left > 0 && $left < $SLICE ? $left : $SLICE);
+    my $has_rested = @changes && !$is_needless && rest(until_listing('freezes'), $reports, @changes);
+    my @reports = lines($reports, $has_rested ? 0 : $left > 0 && $left < $SLICE ? $left : $SLICE);
     # A signal needs a moment to take effect.
     select(undef, undef, undef, 0.1) if @reports;
     for (@reports) {

@@ -15,6 +15,7 @@ my ($LONGEST, $USUAL, $SHORTEST) = (65535, 60, 3);
 my $DELAY = 100;
 # The bits of SIGKILL and SIGSTOP in the masks of proc_pid_status(5), and PF_EXITING in the flags of proc_pid_stat(5).
 my ($KILL, $STOP, $EXITING) = (1 << 8, 1 << 18, 4);
+my @LISTS = ('freezes', 'units', 'processes');
 $0 = 'n3x-resetter';
 if (open(my $score, '>', '/proc/self/oom_score_adj')) { print $score "-1000\n" }
 
@@ -131,7 +132,7 @@ sub keeper {
 # The VMs that can be frozen, and the other listed processes that execute.
 sub listed {
   my %vms = map { $_->[1] => $_ } freezable();
-  for my $list ('freezes', 'units', 'processes') {
+  for my $list (@LISTS) {
     for (entries("$directory/$list")) {
       my ($pid, $start, undef, $grace) = split ' ', text("$directory/$list/$_");
       $vms{$pid} = [$_, $pid, $grace + 0] if $pid > 1 && !$vms{$pid} && executes($pid, $start);
@@ -147,8 +148,10 @@ sub reader {
   for (my ($told, $round, $is_set) = ('', 0); ; $round++) {
     tell_deadline($order);
     # The last list stays in force if the directory is removed.
-    my $list = $round == 0 || ($round % 4 == 0 && -d "$directory/freezes") ? listed() : $told;
-    $list = join ' ', grep { !/^[^:]*:(\d+)/ || -d "/proc/$1" } split ' ', $list;
+    my ($list, $is_due) = ($told, until_listing(@LISTS) <= 0);
+    $listed_at = now() if $is_due;
+    $list = listed() if $round == 0 || ($is_due && -d "$directory/freezes");
+    $list = join ' ', grep { !/^[^:]*:(\d+)/ || -d "/proc/$1" } split ' ', $list if $is_due || is_near();
     syswrite $order, ($told = $list) . "\n" if $list ne $told;
     for (lines($reports, $SLICE)) {
       my ($vm, $pid, $late) = split;

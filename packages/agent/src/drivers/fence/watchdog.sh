@@ -2,13 +2,14 @@
 # The part of the fencing watchdog that does not depend on n3xd. Counts to a deadline and then freezes or kills what
 # belongs to the fenced VMs of one n3xd, whatever n3xd does meanwhile.
 #
-#   watchdog.sh DIRECTORY DEADLINE MARK STATE UNITS FREEZER CALLS [NUMBER]
+#   watchdog.sh DIRECTORY DEADLINE MARK STATE UNITS FREEZER WAITER CALLS [NUMBER]
 #
 # It freezes the VMs in `freezes/`. Apart from those,
 # it stops and kills every process with MARK (NAME=VALUE) in its environment, every process and unit that is listed, and
 # every unit whose drop-in names DIRECTORY. Each list has a second place, and what is in either counts: DIRECTORY may be
 # removed at any time, as systemd does with a RuntimeDirectory= when n3xd stops. NUMBER is that of a service.
-# FREEZER is the text of freezer.pl, and CALLS its numbers of system calls. It freezes the same VMs if this script waits for a disk.
+# FREEZER and WAITER are the texts of freezer.pl and waiter.pl, and CALLS their numbers of system calls. The freezer freezes the same
+# VMs if this script waits for a disk. The waiter only saves work: without it, this script keeps the same times.
 #
 # Times are hundredths of a second since boot, as in /proc/uptime: they go on while the machine sleeps. DIRECTORY holds:
 #   deadline      the deadline in force; n3xd replaces it, always whole
@@ -26,7 +27,7 @@
 #                 certain which VMs have not ended by themselves
 # STATE/VM/switch says the same of processes, with lines `kill|spare PID START BOOT [VALUE]`. A line with
 # another VALUE than MARK has is for another watchdog. UNITS holds the drop-ins.
-directory=$1 deadline=$2 mark=$3 state=$4 units=$5 freezer=$6 calls=$7 number=${8-}
+directory=$1 deadline=$2 mark=$3 state=$4 units=$5 freezer=$6 waiter=$7 calls=$8 number=${9-}
 name=${number:-$$}
 # How long after the deadline it has to fire next.
 grace=0
@@ -348,10 +349,20 @@ exec >/dev/null 2>&1
 # shellcheck disable=SC2086
 MALLOC_TOP_PAD_=1048576 LC_ALL=C perl -e "$freezer" "$directory" "$deadline" $calls "$name" &
 
+has_waited=
 while :; do
   heed
   replaced && exit 0
   look
+  # The waiter ends three seconds before the deadline. The directory may be gone by then, so it tells the last one.
+  if [ -z "$has_waited" ] && [ $((deadline - now)) -gt 400 ]; then
+    # shellcheck disable=SC2086
+    later=$(LC_ALL=C exec perl -e "$waiter" "$directory" "$deadline" $calls "$other")
+    [ "$later" -gt "$deadline" ] && deadline=$later
+    has_waited=yes
+    continue
+  fi
+  has_waited=
   left=$((deadline + grace - now))
   if [ $left -gt 0 ]; then
     # Sleeping is counted by a clock that stands still while the machine sleeps: in slices, so that little is lost.
