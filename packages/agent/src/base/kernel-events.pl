@@ -1,16 +1,18 @@
-# Tells n3xd when a process ends or a path changes. Node has no pidfd, and its inotify wakes at each write to any file of a directory.
+# Tells n3xd when a process ends, or a path or the network changes. Node has neither pidfd nor netlink, and its inotify wakes at
+# each write to any file of a directory.
 #
 #   kernel-events.pl NET_SECONDS INOTIFY_INIT1 INOTIFY_ADD_WATCH INOTIFY_RM_WATCH
 #
 # It reads lines of words, in which %XX stands for a byte, and ends with its input:
 #   ID pid PID         watch a process
 #   ID paths PATH...   watch files, and the entries of directories
+#   ID netlink N MASK  watch these groups of a protocol of netlink(7)
 #   ID                 stop watching
 # It writes `+ID` once it watches, `!ID` at the first event, which ends the watch, and `.` every NET_SECONDS.
 # Then it also compares each path with what it was. That covers missing paths, file servers and mounts.
 use strict;
 my ($net_seconds, $INIT, $ADD, $REMOVE) = map { $_ + 0 } @ARGV;
-my $PIDFD_OPEN = 434;
+my ($PIDFD_OPEN, $AF_NETLINK, $SOCK_RAW) = (434, 16, 3);
 # inotify(7): ATTRIB, CLOSE_WRITE, DELETE_SELF and MOVE_SELF. For a file also MODIFY, and for a directory MOVED_*, CREATE and DELETE.
 my ($OF_FILE, $OF_DIRECTORY, $DONT_FOLLOW, $ENOMEM, $ENOSPC) = (0xc0e, 0xfcc, 0x2000000, 12, 28);
 my (%watches, %ids_of, $inotify);
@@ -56,13 +58,19 @@ sub watch_paths {
   }
 }
 
+sub subscribe {
+  my ($protocol, $mask) = @_;
+  socket(my $socket, $AF_NETLINK, $SOCK_RAW, $protocol) or return;
+  return bind($socket, pack('S x6 L', $AF_NETLINK, $mask)) ? $socket : undef;
+}
+
 sub obey {
   my ($id, $kind, @words) = split / /, $_[0];
   return forget($id) unless $kind;
   $watches{$id} = { descriptors => [], states => {} };
   $out .= "+$id\n";
   return watch_paths($id, @words) if $kind eq 'paths';
-  $watches{$id}{process} = handle_of(syscall($PIDFD_OPEN, $words[0] + 0, 0)) or fire($id);
+  $watches{$id}{handle} = $kind eq 'pid' ? handle_of(syscall($PIDFD_OPEN, $words[0] + 0, 0)) : subscribe(@words) or fire($id);
 }
 
 sub read_inotify {
@@ -78,13 +86,13 @@ sub has_changed {
 }
 
 for (;;) {
-  my @processes = grep { $watches{$_}{process} } keys %watches;
+  my @with_handle = grep { $watches{$_}{handle} } keys %watches;
   my $ready = '';
-  vec($ready, fileno $_, 1) = 1 for \*STDIN, $inotify // (), map { $watches{$_}{process} } @processes;
+  vec($ready, fileno $_, 1) = 1 for \*STDIN, $inotify // (), map { $watches{$_}{handle} } @with_handle;
   my $left = $net_at - time;
   my $found = select($ready, undef, undef, $left < 0 ? 0 : $left > $net_seconds ? $net_seconds : $left);
   next if $found < 0;
-  fire(grep { vec($ready, fileno $watches{$_}{process}, 1) } @processes);
+  fire(grep { vec($ready, fileno $watches{$_}{handle}, 1) } @with_handle);
   read_inotify() if $inotify && vec($ready, fileno $inotify, 1);
   if (vec($ready, 0, 1)) {
     sysread(STDIN, $unread, 65_536, length $unread) or exit;

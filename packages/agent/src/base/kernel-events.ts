@@ -1,5 +1,5 @@
 /**
- * Learns from the kernel when a process ends or a path changes, through `kernel-events.pl`. An event only says that a look
+ * Learns from the kernel when a process ends, or a path or the network changes, through `kernel-events.pl`. An event only says that a look
  * is due. It also comes when the script cannot watch, so callers then poll without knowing it.
  */
 import type { ChildProcessWithoutNullStreams } from 'node:child_process';
@@ -32,6 +32,12 @@ export interface Watch {
   /** Resolves once no change can be missed: read afterwards. Never rejects. */
   readonly begun: Promise<void>;
   end(): void;
+}
+
+/** Multicast groups of a protocol of netlink(7), by their numbers up to 31. */
+export interface NetlinkGroups {
+  readonly protocol: number;
+  readonly groups: readonly number[];
 }
 
 interface Listener {
@@ -72,6 +78,11 @@ export class KernelEvents {
    */
   changed(paths: readonly string[], onEvent: () => void): Watch {
     return this.#watch(`paths ${paths.map(encodeURIComponent).join(' ')}`, onEvent);
+  }
+
+  /** Watches for a message of the kernel to one of these groups. */
+  announced({ protocol, groups }: NetlinkGroups, onEvent: () => void): Watch {
+    return this.#watch(`netlink ${protocol} ${groups.reduce((mask, group) => mask | (1 << (group - 1)), 0)}`, onEvent);
   }
 
   /** Calls `onEnded` when a process has ended, whoever its parent is. Returns a function that ends the watch. */
@@ -164,3 +175,6 @@ export class KernelEvents {
     return script;
   }
 }
+
+/** For all that needs no disk which may hang. It is never closed. */
+export const HOST_EVENTS = new KernelEvents();

@@ -1,18 +1,19 @@
 /**
- * Notices when the addresses of this host change, for example through DHCP or a cable. It checks every second, which
- * takes a fraction of a millisecond and needs no other program. For the host to keep its lease through a change, the
- * lease must last longer than this interval plus the reconnection to the leader.
+ * Notices when the addresses of this host change, for example through DHCP or a cable. That takes up to a second. For
+ * the host to keep its lease through a change, the lease must last longer than that plus the reconnection to the leader.
  */
+import { ADDRESSES, NetlinkWatch } from '../base/netlink-watch.ts';
 import { isLoopbackOnly } from '../transport/announce.ts';
 
-/** Time between two checks, in ms. */
-const POLL_MS = 1_000;
+/** Time between two checks without an event of the kernel, in ms. */
+const POLL_MS = 50_000;
 
 /** Keeps the announced addresses up to date. */
 export class AddressWatch {
   readonly #readAddresses: () => string[];
   readonly #onChange: (addresses: readonly string[]) => void;
   readonly #timer: NodeJS.Timeout;
+  readonly #events = new NetlinkWatch(ADDRESSES, () => this.inspect());
   #addresses: readonly string[];
 
   /** `inspect` returns the current addresses. `onChange` is called when they have changed. */
@@ -41,5 +42,6 @@ export class AddressWatch {
 
   stop(): void {
     clearInterval(this.#timer);
+    this.#events.close();
   }
 }

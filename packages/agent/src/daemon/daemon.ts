@@ -400,6 +400,8 @@ export class Daemon {
     this.#vmDriver.reconfigure(buildOptions(config));
     this.#copyPace.set(config.volumes.copyMibPerSecond);
     this.#member?.tell(this.#hostInfo());
+    // The host's ports may have changed.
+    void this.#member?.networks.observe();
     await this.tracing.refresh();
     await Promise.all([this.remote.refresh(), this.metrics.outlets.configure(config.metrics)]);
   }

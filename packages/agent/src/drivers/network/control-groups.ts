@@ -51,6 +51,7 @@ async function findMount(): Promise<Mount | undefined> {
 export class ControlGroups {
   readonly #exec: Exec;
   #mount: Mount | undefined;
+  #sweptAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(exec: Exec) {
     this.#exec = exec;
@@ -85,7 +86,10 @@ export class ControlGroups {
   /** Makes the group for a process that n3xd is about to start. `id` is unique on the machine. */
   async makeOwn(id: string): Promise<string> {
     const own = (await this.#groupOf('self')) ?? '';
-    await removeAbandoned(own);
+    if (performance.now() - this.#sweptAtMs > ABANDONED_MS) {
+      await removeAbandoned(own);
+      this.#sweptAtMs = performance.now();
+    }
     const group = join(own, PREFIX + id);
     await mkdir(group, { recursive: true });
     return group;

@@ -6,6 +6,7 @@ import type { HostNetworks } from '@n3x/core/ports/networks';
 import { mkdir, rename, rm, writeFile } from '../../base/disk.ts';
 import { type Exec, signalProcess } from '../../base/exec.ts';
 import { readIfThere } from '../../base/files.ts';
+import { HOST_EVENTS } from '../../base/kernel-events.ts';
 import { nameServerOf } from './addresses.ts';
 import { isPortFree } from './free-ports.ts';
 import { type NameFiles, type NameServerSettings, nameFiles } from './names.ts';
@@ -26,11 +27,14 @@ export class NameServer {
   readonly #directory: string;
   readonly #paths: Omit<NameServerSettings, 'isPortTaken'>;
   #isPortTaken = false;
+  readonly #onEnded: () => void;
+  #watched: { readonly pid: number; readonly cancel: () => void } | undefined;
   readonly #exec: Exec;
   readonly #unit: string | undefined;
 
   /** With `asUnit`, systemd runs the server, and restarts it after a crash even while n3xd is down. */
-  constructor(directory: string, exec: Exec, asUnit: boolean) {
+  constructor(directory: string, exec: Exec, asUnit: boolean, onEnded: () => void) {
+    this.#onEnded = onEnded;
     this.#unit = asUnit ? `n3x-names-${createHash('sha256').update(directory).digest('hex').slice(0, 8)}` : undefined;
     this.#directory = directory;
     const inside = (name: string) => join(directory, name);
@@ -134,7 +138,7 @@ export class NameServer {
     const { code, stderr, spawnError } = await this.#exec(this.#unit === undefined ? server : inUnit, {
       timeoutMs: START_TIMEOUT_MS,
     });
-    if (code === 0) return;
+    if (code === 0) return void (await this.#pid());
     if (spawnError === 'ENOENT') throw new Error('n3xd does not find dnsmasq on this host: install it');
     const errorText = (await readOrEmpty(errors)) || stderr;
     const cause = errorText.trim().split('\n').at(-1) || `dnsmasq: exit code ${code}`;
@@ -154,11 +158,14 @@ export class NameServer {
     signalProcess(pid, 'SIGKILL');
   }
 
-  /** The process of the server; undefined when it does not run. */
+  /** The process of the server; undefined when it does not run. From now on, its end is reported. */
   async #pid(): Promise<number | undefined> {
     const pid = Number(await readOrEmpty(this.#paths.pid));
-    if (!(pid > 1)) return undefined;
-    return (await readOrEmpty(`/proc/${pid}/cmdline`)).includes(this.#directory) ? pid : undefined;
+    if (!(pid > 1) || !(await readOrEmpty(`/proc/${pid}/cmdline`)).includes(this.#directory)) return undefined;
+    if (this.#watched?.pid === pid) return pid;
+    this.#watched?.cancel();
+    this.#watched = { pid, cancel: HOST_EVENTS.ended(pid, this.#onEnded) };
+    return pid;
   }
 
   /** Writes a file if its content has changed. Returns whether it has. */

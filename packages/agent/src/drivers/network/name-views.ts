@@ -110,9 +110,9 @@ export class ViewServers {
   readonly #directory: string;
   readonly #serverAt: (port: string) => NameServer;
 
-  constructor(directory: string, exec: Exec, asUnits: boolean) {
+  constructor(directory: string, exec: Exec, asUnits: boolean, onEnded: () => void) {
     this.#directory = directory;
-    this.#serverAt = (port) => new NameServer(join(directory, port), exec, asUnits);
+    this.#serverAt = (port) => new NameServer(join(directory, port), exec, asUnits, onEnded);
   }
 
   /** Starts, reloads or restarts the servers. Tries all of them, and then rejects with the first failure. */

@@ -1,20 +1,22 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { NO_NETWORKS } from '@n3x/core/ports/networks';
 import t from 'tap';
 import { exec } from '../../base/exec.ts';
 import { NetworkDriver } from './network-driver.ts';
 
-t.test('a host without networks wakes only every ten seconds', async (t) => {
-  const timers = t.capture(globalThis, 'setInterval', setInterval);
-  const observed = Promise.withResolvers<void>();
+t.test('a host in which nothing happens looks five times less often', async (t) => {
+  const timers = t.capture(globalThis, 'setTimeout', setTimeout);
   const driver = new NetworkDriver({
     peerId: 'peer',
     directory: t.testdir(),
     journal: { log: () => undefined },
     exec: (_argv, options) => exec(['echo', '[]'], options),
-    onObserved: () => observed.resolve(),
+    onObserved: () => undefined,
+    syncMs: 1_000_000,
   });
+  t.teardown(() => driver.close());
   driver.keep(NO_NETWORKS);
-  await observed.promise;
-  await driver.close();
-  t.equal(timers().at(-1)?.args[1], 10_000);
+  do await sleep(10).then(() => driver.observe());
+  while (!timers().some(({ args: [, ms = 0] }) => ms > 4_000_000));
+  t.pass();
 });

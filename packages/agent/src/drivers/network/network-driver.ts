@@ -3,7 +3,7 @@
  * ends. If something removes them, such as a `nixos-rebuild switch`, the driver restores them.
  *
  * `keep` stores the wanted networks. `#sync` changes the host to match them, and reports the result. It starts
- * programs, so a cheap check runs every second (`#syncIfChanged`) and decides whether a sync is needed.
+ * programs, so after an event of the kernel a cheap check (`#syncIfNeeded`) decides whether the sync can wait.
  */
 
 import { createHash } from 'node:crypto';
@@ -29,6 +29,7 @@ import {
 import { mkdir, readFile, rm, writeFile } from '../../base/disk.ts';
 import { type Exec, exec } from '../../base/exec.ts';
 import { exists } from '../../base/files.ts';
+import { LINKS, NetlinkWatch, TABLES } from '../../base/netlink-watch.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { announceGatewayToArrivals } from './arrivals.ts';
 import { ClusterAddress } from './cluster-address.ts';
@@ -68,9 +69,12 @@ import { markCommands } from './unmarked-links.ts';
 import type { UserFilter } from './user-filter.ts';
 import { switchRemovals } from './vlan-switch.ts';
 
-/** Time in ms between two checks of the names of all links, and between two full syncs. */
-const CHECK_MS = 1_000;
+/** Time in ms until a sync that threw is repeated. */
+const RETRY_MS = 1_000;
+/** Time in ms between two syncs while something changes or fails, and between two readings of the sightings. */
 const SYNC_MS = 10_000;
+/** A host on which nothing happens syncs this many times less often, for what gives no event. */
+const REST_FACTOR = 5;
 /** Lists all links. /sys is not used, because it shows the network namespace in which it was mounted. */
 const LINKS_FILE = '/proc/self/net/dev';
 
@@ -95,7 +99,7 @@ export interface NetworkDriverOptions {
   /** For the files of the name server. Everyone may read it. */
   readonly directory: string;
   readonly exec?: Exec;
-  /** Time in ms between two full syncs. */
+  /** Time in ms between two syncs while something changes or fails. */
   readonly syncMs?: number;
   /** Kinds of links that guests may have; taps by default. */
   readonly guestKinds?: readonly string[];
@@ -116,16 +120,19 @@ export class NetworkDriver implements NetworkPort {
   readonly #virtualIp: ClusterAddress;
   /** The cluster's virtual IP, once this host has had it. It is none of the host's own addresses. */
   #virtualAddress = '';
-  /** The host's addresses and n3xd's ports at the last sync. */
-  #listeners: NetworkFacts['listeners'];
   #wanted: HostNetworks | undefined;
   readonly #watcher = new Watcher({
-    inspect: () => this.#sync(),
+    inspect: () => this.#sync().finally(() => this.#scheduleCheck()),
     report: ({ observed, facts }) => this.#report(observed, facts),
     onError: (error) => this.#options.journal.log('error', 'network.lookFailed', { error: describeError(error) }),
   });
   #timer: NodeJS.Timeout | undefined;
-  #timerMs = 0;
+  #linkEvents: NetlinkWatch | undefined;
+  #tableEvents: NetlinkWatch | undefined;
+  /** Whether something has happened since the last sync began, or that sync has met a problem. */
+  #isStirred = false;
+  /** Whether an event has come since the last check or sync began. */
+  #hasEvent = false;
   /** When the last sync ended. Negative infinity during a sync, and after one that threw. */
   #syncedAtMs = 0;
   /** The names of n3x's links and of the guests' taps at the last sync, joined into one text. */
@@ -147,8 +154,12 @@ export class NetworkDriver implements NetworkPort {
     this.#options = options;
     this.#exec = options.exec ?? exec;
     this.#virtualIp = new ClusterAddress(this.#exec, options.journal);
-    this.#nameServer = new NameServer(join(options.directory, 'names'), this.#exec, options.hasUnits === true);
-    this.#viewServers = new ViewServers(join(options.directory, 'views'), this.#exec, options.hasUnits === true);
+    this.#nameServer = new NameServer(join(options.directory, 'names'), this.#exec, options.hasUnits === true, () =>
+      this.#onEvent(),
+    );
+    this.#viewServers = new ViewServers(join(options.directory, 'views'), this.#exec, options.hasUnits === true, () =>
+      this.#onEvent(),
+    );
     this.#firewall = new Firewall(this.#exec, options.directory);
     this.#pathTables = new PathTables(this.#exec, options.directory);
     if (options.userFilter !== undefined) options.userFilter.onChange = () => void this.#watcher.observe();
@@ -208,8 +219,11 @@ export class NetworkDriver implements NetworkPort {
   async close(): Promise<void> {
     this.#wanted = undefined;
     await this.#watcher.observe();
-    clearInterval(this.#timer);
-    this.#timer = undefined;
+    clearTimeout(this.#timer);
+    this.#linkEvents?.close();
+    this.#tableEvents?.close();
+    this.#linkEvents = undefined;
+    this.#tableEvents = undefined;
   }
 
   /** Removes all networks from the host, then stops syncing. */
@@ -223,20 +237,27 @@ export class NetworkDriver implements NetworkPort {
   async #sync(): Promise<{ observed: readonly ObservedNetwork[]; facts: NetworkFacts } | undefined> {
     const wanted = this.#wanted;
     if (wanted === undefined) return undefined;
-    // Set the timer before anything can fail, so that a failed sync is repeated.
-    this.#checkEvery(CHECK_MS);
+    this.#watchKernel(wanted);
+    this.#isStirred = false;
+    this.#hasEvent = false;
     this.#syncedAtMs = Number.NEGATIVE_INFINITY;
     // Read first, so that a link which comes meanwhile leads to another sync.
     this.#syncedLinkNames = await linkNames(wanted);
     const bridges = await this.#ownBridges();
     const listeners = this.#findListeners();
-    this.#listeners = listeners;
     const firewall = (await this.#options.userFilter?.keep(wanted))?.slice(0, 256);
     const observed = await this.#syncAndCollectProblems(wanted);
     this.#observed = observed;
     this.#syncedAtMs = performance.now();
-    if (this.#isIdle(wanted)) this.#checkEvery(this.#options.syncMs ?? SYNC_MS);
     const networkProblems = this.#listProblems(wanted, observed);
+    const problems = [
+      this.#failure,
+      firewall,
+      this.#facts.firewall,
+      this.#facts.shaping,
+      ...this.#nameProblems.values(),
+    ];
+    if (problems.some(Boolean) || observed.some(({ problem }) => problem !== '')) this.#isStirred = true;
     return {
       observed,
       facts: {
@@ -270,15 +291,35 @@ export class NetworkDriver implements NetworkPort {
     return { addresses: addresses.slice(0, LISTENERS_MAX), ports: ports.slice(0, LISTENERS_MAX) };
   }
 
-  #isIdle(wanted: HostNetworks): boolean {
-    return needsNoNetworking(wanted) && this.#options.trunk === undefined;
+  #watchKernel(wanted: HostNetworks): void {
+    this.#linkEvents ??= new NetlinkWatch(LINKS, () => this.#onEvent());
+    if (!needsNoNetworking(wanted) || wanted.tunnelPeers !== undefined || this.#options.userFilter?.isInUse === true) {
+      this.#tableEvents ??= new NetlinkWatch(TABLES, () => this.#onEvent());
+    } else {
+      this.#tableEvents?.close();
+      this.#tableEvents = undefined;
+    }
   }
 
-  #checkEvery(ms: number): void {
-    if (this.#timer !== undefined && this.#timerMs === ms) return;
-    clearInterval(this.#timer);
-    this.#timerMs = ms;
-    this.#timer = setInterval(() => void this.#syncIfChanged(), ms).unref();
+  #onEvent(): void {
+    this.#isStirred = true;
+    this.#hasEvent = true;
+    this.#scheduleCheck();
+  }
+
+  /** Time in ms until the next sync, unless a check finds that it cannot wait. */
+  get #untilSyncMs(): number {
+    const pauseMs = (this.#options.syncMs ?? SYNC_MS) * (this.#isStirred ? 1 : REST_FACTOR);
+    return this.#syncedAtMs + pauseMs - performance.now();
+  }
+
+  #scheduleCheck(): void {
+    clearTimeout(this.#timer);
+    if (this.#wanted === undefined) return;
+    const untilSightingsMs = this.#sightings.length > 0 ? (this.#options.syncMs ?? SYNC_MS) : Number.POSITIVE_INFINITY;
+    const waitMs = this.#hasEvent ? 0 : Math.max(0, Math.min(this.#untilSyncMs, untilSightingsMs));
+    const check = () => this.#syncIfNeeded().catch(() => this.#watcher.observe());
+    this.#timer = setTimeout(check, Number.isFinite(this.#syncedAtMs) ? waitMs : RETRY_MS).unref();
   }
 
   /**
@@ -300,22 +341,29 @@ export class NetworkDriver implements NetworkPort {
     this.#options.onObserved(observed, facts);
   }
 
-  /** Syncs when a link has come or gone, when guests have lost their rules, and now and then. */
-  async #syncIfChanged(): Promise<void> {
+  /** Syncs when it is time, when a link has come or gone, and when guests have lost their rules or got new addresses. */
+  async #syncIfNeeded(): Promise<void> {
     const wanted = this.#wanted;
+    // The end of a sync schedules the next check.
     if (wanted === undefined || this.#watcher.isInspecting) return;
-    if (this.#isIdle(wanted) && Number.isFinite(this.#syncedAtMs)) {
-      // An idle host only waits for new bridges, addresses and ports, and looks after its remaining tables.
-      const isChanged =
-        (await otherLinkNames()) !== this.#bridges?.links || !isDeepStrictEqual(this.#findListeners(), this.#listeners);
-      const hasTables = this.#options.userFilter?.isInUse === true || wanted.tunnelPeers !== undefined;
-      if (isChanged || hasTables) void this.#watcher.observe();
-      return;
-    }
-    const isDue = performance.now() - this.#syncedAtMs >= (this.#options.syncMs ?? SYNC_MS);
-    const hasRules = allNetworks(wanted).some(({ allowed, guests }) => allowed !== undefined && guests.length > 0);
-    if (isDue || (await linkNames(wanted)) !== this.#syncedLinkNames || (hasRules && (await this.#firewall.isLost())))
+    const hadEvent = this.#hasEvent;
+    this.#hasEvent = false;
+    if (this.#untilSyncMs <= 0 || (await (hadEvent ? this.#isUrgent(wanted) : this.#hasNewSightings())))
       void this.#watcher.observe();
+    else if (!this.#watcher.isInspecting) this.#scheduleCheck();
+  }
+
+  async #isUrgent(wanted: HostNetworks): Promise<boolean> {
+    if ((await linkNames(wanted)) !== this.#syncedLinkNames) return true;
+    const hasRules = allNetworks(wanted).some(({ allowed, guests }) => allowed !== undefined && guests.length > 0);
+    return hasRules && (await this.#firewall.isLost());
+  }
+
+  /** The kernel notes sightings without an event. */
+  async #hasNewSightings(): Promise<boolean> {
+    const known = this.#sightings;
+    const taps = known.map(({ tap }) => tap);
+    return !isDeepStrictEqual(await readSightings(this.#exec, taps), known);
   }
 
   async #syncAndCollectProblems(wanted: HostNetworks): Promise<readonly ObservedNetwork[]> {

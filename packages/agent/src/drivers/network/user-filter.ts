@@ -11,7 +11,7 @@ import { type Exec, exec } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
 import { KeyedQueue } from '../../base/keyed-queue.ts';
-import { ControlGroups, isEmpty, removeGroup } from './control-groups.ts';
+import { ControlGroups, type GroupMatch, isEmpty, removeGroup } from './control-groups.ts';
 import { call, run } from './programs.ts';
 import { removalScript, savedPath, saveTables } from './saved-tables.ts';
 import { findSurroundings, type LinkSettings } from './surroundings.ts';
@@ -52,7 +52,7 @@ export class UserFilter {
   readonly #groups: ControlGroups;
   readonly #queue = new KeyedQueue();
   /** The filtered guests by uid. Each stays until its group is empty, even if its VM has left the host's state. */
-  readonly #guests = new Map<string, { name: string; group: string; pid?: number }>();
+  readonly #guests = new Map<string, { name: string; group: string; pid?: number; match?: GroupMatch | undefined }>();
   readonly #starting = new Set<string>();
   /** Both are undefined after a start of n3xd. The table of the former n3xd stays until they are known. */
   #wanted: HostNetworks | undefined;
@@ -67,7 +67,7 @@ export class UserFilter {
     this.#groups = new ControlGroups(this.#exec);
   }
 
-  /** Whether it has guests, so that {@link keep} must be repeated in case somebody removes the table. */
+  /** Whether it has guests, so that {@link keep} must be repeated if somebody removes the table. */
   get isInUse(): boolean {
     return this.#guests.size > 0 || (this.#wanted?.limits?.userGuests.length ?? 0) > 0;
   }
@@ -140,17 +140,23 @@ export class UserFilter {
   }
 
   /** Adds the guests that run, and forgets those that have ended. Returns those that need rules. */
-  async #findGuests(): Promise<FilteredGuest[]> {
-    for (const { name, uid, pid } of this.#runningGuests()) {
+  async #findGuests(trustsProcesses: boolean): Promise<FilteredGuest[]> {
+    const running = this.#runningGuests();
+    for (const { name, uid, pid } of running) {
       if (this.#guests.get(uid)?.pid === pid || this.#starting.has(uid)) continue;
       const group = await this.#groups.isolate(pid, this.#groupId(uid));
       if (group !== undefined) this.#guests.set(uid, { name, group, pid });
     }
     const { exempt } = this.#wanted?.limits ?? NO_LIMITS;
     const found: FilteredGuest[] = [];
-    for (const [uid, { name, group }] of this.#guests) {
+    const pids = new Set(running.map(({ pid }) => pid));
+    for (const [uid, guest] of this.#guests) {
+      const { name, group, pid = 0 } = guest;
       const isStarting = this.#starting.has(uid);
-      const match = !isStarting && (await isEmpty(group)) ? undefined : await this.#groups.match(group);
+      // A group stays the same for as long as the guest's process is in it.
+      let match = trustsProcesses && pids.has(pid) ? guest.match : undefined;
+      match ??= !isStarting && (await isEmpty(group)) ? undefined : await this.#groups.match(group);
+      guest.match = match;
       if (match === undefined) {
         await removeGroup(group);
         this.#guests.delete(uid);
@@ -162,19 +168,19 @@ export class UserFilter {
   async #load(): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#loadOnce();
+        return await this.#loadOnce(attempt === 1);
       } catch (error) {
         if (attempt === LOAD_ATTEMPTS) throw error;
       }
     }
   }
 
-  async #loadOnce(): Promise<void> {
+  async #loadOnce(trustsProcesses: boolean): Promise<void> {
     const { directory, links, owner } = this.#options;
     const table = userTableName(directory);
     const paths = { standIn: savedPath(directory, 'user.nft'), text: savedPath(directory, 'user.exact') };
     const wanted = this.#wanted ?? NO_NETWORKS;
-    const guests = await this.#findGuests();
+    const guests = await this.#findGuests(trustsProcesses);
     if (guests.length === 0) {
       if (!(await exists(paths.text))) return;
       await run(this.#exec, ['nft', '-f', '-'], removalScript('inet', table));
