@@ -11,7 +11,7 @@ export interface WatcherOptions<Found> {
   readonly report: (found: Found) => void;
   /** Gets the error of a poll. The same error in consecutive polls is passed only once. */
   readonly onError: (error: unknown) => void;
-  /** Time in ms from the end of a poll to the next one, or a function of the time that the poll took. */
+  /** Time in ms from the end of a poll to the next one, or a function of the time that the poll took. May be infinite. */
   readonly pollMs?: number | ((tookMs: number) => number);
 }
 
@@ -96,6 +96,6 @@ export class Watcher<Found> {
     }
     if (this.#state !== 'polling' || pollMs === undefined) return;
     const pauseMs = typeof pollMs === 'number' ? pollMs : pollMs(performance.now() - beganMs);
-    this.#timer = setTimeout(() => void this.observe(), pauseMs);
+    if (Number.isFinite(pauseMs)) this.#timer = setTimeout(() => void this.observe(), pauseMs);
   }
 }

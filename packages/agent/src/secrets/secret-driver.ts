@@ -31,7 +31,7 @@ import { removeValues, type ValueFolders, valueFolders } from './memory-folder.t
 import { readSealKeys, writeSealKeys } from './seal-keys.ts';
 import { SourceWatch } from './source-watch.ts';
 
-/** Time in ms between two polls for files that somebody else has removed. */
+/** Time in ms between two polls for files that somebody else has removed. A host without files has none. */
 const POLL_MS = 5_000;
 
 /** The driver's directories, and the callback by which it sends inputs to the loop. */
@@ -69,6 +69,8 @@ export class SecretDriver implements SecretPort {
   readonly #problems = new Map<string, { readonly valueIndex: number | undefined; readonly text: string }>();
   #keys: readonly AgeKey[] | undefined;
   #isWatching = false;
+  /** Whether the last look has succeeded, and found nothing. */
+  #isEmpty = false;
   /** How many changes of the keys have begun. */
   keyChanges = 0;
   /** The last change of the keys that has failed, with its number. */
@@ -79,7 +81,7 @@ export class SecretDriver implements SecretPort {
     this.#folders = valueFolders(options.runDir);
     this.copies = new GuestCopies(options.runDir, options.journal);
     this.#watcher = new Watcher({
-      pollMs: POLL_MS,
+      pollMs: () => (this.#isEmpty ? Number.POSITIVE_INFINITY : POLL_MS),
       inspect: () =>
         this.#inspect().catch((error: unknown) => {
           // Report what is known even so. Otherwise the reconciler would repeat each action whose effect it does not
@@ -169,6 +171,7 @@ export class SecretDriver implements SecretPort {
   }
 
   async #inspect(): Promise<FoundSecrets> {
+    this.#isEmpty = false;
     const files = await this.#queue.run('files', async () => {
       const names = await this.#folders.files.names();
       const present = new Set(names);
@@ -177,6 +180,7 @@ export class SecretDriver implements SecretPort {
     });
     const disks = await this.#queue.run('disks', () => this.#folders.disks.names());
     const copies = await this.copies.carried();
+    this.#isEmpty = files.length + disks.length + copies.length === 0;
     return { ...this.#observation(files, disks), ...(copies.length > 0 && { copies }) };
   }
 

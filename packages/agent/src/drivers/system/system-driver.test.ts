@@ -68,6 +68,14 @@ t.test('a host builds a system, tries it, and keeps it', { buffered: true }, asy
   t.same([await exists(wayBack), host.system?.hasWayBack], [false, undefined]);
 });
 
+t.test('a switch by hand is noticed', { buffered: true }, async (t) => {
+  await using host = await TestNixos.create();
+  for (const link of [join(host.places.profiles, 'system'), host.places.current])
+    await exec(['ln', '-sfT', host.path('new'), link], { timeoutMs: 60_000 });
+  while (host.system?.running !== host.path('new')) await sleep(50);
+  t.equal(host.system.next, host.path('new'));
+});
+
 t.test('a host finds the revision that a flake has now', { buffered: true }, async (t) => {
   await using host = await TestNixos.create();
   const lock = (flake: string, createdIndex: number): Promise<unknown> =>

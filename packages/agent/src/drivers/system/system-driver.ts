@@ -23,7 +23,9 @@ import { realpath, rm } from '../../base/disk.ts';
 import { childEnvironment, type Exec, exec } from '../../base/exec.ts';
 import { DriverFailure } from '../../base/failure.ts';
 import { exists } from '../../base/files.ts';
+import { HOST_EVENTS } from '../../base/kernel-events.ts';
 import type { TailOptions } from '../../base/log-file.ts';
+import { type Look, Sleepers } from '../../base/sleepers.ts';
 import { pause } from '../../base/waiting.ts';
 import { Watcher } from '../../base/watcher.ts';
 import { endStrayBuilds, type NixOptions } from '../../nix/nix-calls.ts';
@@ -39,8 +41,9 @@ import { runScript } from './script.ts';
 import { SystemBuild } from './system-build.ts';
 import { GUARD_UNIT, Units } from './units.ts';
 
-/** Time in ms between two polls of the host. */
+/** Time in ms between two polls of the host while its system changes, and otherwise. A switch by hand gives an event. */
 const OBSERVE_MS = 5_000;
+const RESTING_MS = 50_000;
 /** Time in ms between two polls of the guard while it carries out a decision. */
 const POLL_MS = 250;
 /** Time in ms that the guard gets to carry out a decision, before the action fails with the reason for the delay. */
@@ -77,11 +80,19 @@ export class SystemDriver implements SystemPort {
   readonly inspection: SystemInspection;
   readonly #closing = new AbortController();
   readonly #working = new Set<Promise<void>>();
+  /** Has one object, the system, if n3x can change it. */
+  readonly #sleepers: Sleepers<ObservedSystem> = new Sleepers({
+    events: HOST_EVENTS,
+    pathsOf: () => [this.#options.places.current, this.#options.places.profiles],
+    look: () => this.#look(),
+    onDue: () => void this.#watcher.observe(),
+    awakeMs: OBSERVE_MS,
+  });
   readonly #watcher = new Watcher({
-    inspect: () => this.#inspect(),
+    inspect: async () => (await this.#sleepers.pass(this.canChange ? ['system'] : []))[0],
     report: (system) => this.#options.onObserved(system),
     onError: (error) => this.#options.journal.log('error', 'system.lookFailed', { error: describeError(error) }),
-    pollMs: OBSERVE_MS,
+    pollMs: () => this.#sleepers.nextMs,
   });
   /** The results of the last `lock` action, which pins a flake to its revision, and of the last `build`. */
   #locked: LockedFlake | undefined;
@@ -132,6 +143,7 @@ export class SystemDriver implements SystemPort {
 
   /** Reports the system even if nothing has changed, for a new listener. */
   observeAgain(): void {
+    this.#sleepers.wake();
     void this.#watcher.observeAndReport();
   }
 
@@ -152,6 +164,7 @@ export class SystemDriver implements SystemPort {
 
   /** Looks at the host, and resolves once its present state is reported. */
   observe(): Promise<void> {
+    this.#sleepers.wake();
     return this.#watcher.observe();
   }
 
@@ -159,6 +172,7 @@ export class SystemDriver implements SystemPort {
   async close(): Promise<void> {
     this.#closing.abort();
     await Promise.all([...this.#working, this.#watcher.stop()]);
+    this.#sleepers.clear();
   }
 
   async #perform(token: number, action: SystemAction): Promise<void> {
@@ -273,10 +287,9 @@ export class SystemDriver implements SystemPort {
     }
   }
 
-  async #inspect(): Promise<ObservedSystem | undefined> {
-    if (!this.canChange) return undefined;
+  async #look(): Promise<Look<ObservedSystem>> {
     const change = await this.#observeChange();
-    return {
+    const found: ObservedSystem = {
       ...(await systemsOf(this.#options.places)),
       ...(await this.#hooks.inspect()),
       ...(this.#locked === undefined ? {} : { locked: this.#locked }),
@@ -285,6 +298,7 @@ export class SystemDriver implements SystemPort {
       ...(change === undefined ? {} : { change }),
       ...((await exists(rollbackRootOf(this.#options.places))) && { hasWayBack: true }),
     };
+    return { found, restMs: change !== undefined || this.#working.size > 0 ? OBSERVE_MS : RESTING_MS };
   }
 
   /**

@@ -8,6 +8,7 @@ import type { JournalPort } from '@n3x/core/ports/journal';
 import type { FoundMirrors, MirrorAction, MirrorPort, ObservedMirror } from '@n3x/core/ports/mirrors';
 import type { Exec } from '../../../base/exec.ts';
 import { DriverFailure, failedOutcome } from '../../../base/failure.ts';
+import { ADDRESSES, NetlinkWatch } from '../../../base/netlink-watch.ts';
 import { Watcher } from '../../../base/watcher.ts';
 import type { Pool } from '../pools/pool.ts';
 import type { PoolMarks } from '../pools/pool-marks.ts';
@@ -19,7 +20,7 @@ import { RbdEngine } from './rbd-engine.ts';
 
 /**
  * The shortest and the longest time in ms between two polls. A guest whose mirror has lost its peer waits for the next
- * poll.
+ * poll. A host without mirrors takes the longest: only an action or a mount brings one.
  */
 const POLL_MS = 1_000;
 const POLL_MAX_MS = 10_000;
@@ -52,12 +53,14 @@ export class MirrorDriver implements MirrorPort {
   /** The mirrors of each pool when it could last be read. */
   readonly #lastSeen = new Map<string, readonly ObservedMirror[]>();
   readonly #unreadablePools = new Set<string>();
+  #hasNone = false;
+  #addresses: NetlinkWatch | undefined;
   readonly #watcher = new Watcher({
     inspect: () => this.#inspect(),
     report: (found) => this.#options.onObserved(found),
     onError: (error) => this.#options.journal.log('error', 'mirror.lookFailed', { error: String(error) }),
     // Pause for twice as long as the last poll took, so that polls leave a slow host time for other work.
-    pollMs: (tookMs) => Math.min(Math.max(POLL_MS, 2 * tookMs), POLL_MAX_MS),
+    pollMs: (tookMs) => (this.#hasNone ? POLL_MAX_MS : Math.min(Math.max(POLL_MS, 2 * tookMs), POLL_MAX_MS)),
   });
 
   constructor(options: MirrorDriverOptions) {
@@ -78,12 +81,16 @@ export class MirrorDriver implements MirrorPort {
 
   /** Reports all mirrors now, for a new listener, and from then on when they change. */
   watch(): void {
-    if (this.#pools.size > 0 && !this.#watcher.isStopped) void this.#watcher.start();
+    if (this.#pools.size === 0 || this.#watcher.isStopped) return;
+    void this.#watcher.start();
+    if (this.#options.storage !== null)
+      this.#addresses ??= new NetlinkWatch(ADDRESSES, () => this.#hasNone && void this.#watcher.observe());
   }
 
   /** Stops reporting. Mirrors stay as they are, and running guests keep them. */
   close(): void {
     void this.#watcher.stop();
+    this.#addresses?.close();
   }
 
   perform(token: number, action: MirrorAction): void {
@@ -126,6 +133,7 @@ export class MirrorDriver implements MirrorPort {
 
   async #inspect(): Promise<FoundMirrors> {
     const mirrors: ObservedMirror[] = [];
+    this.#hasNone = false;
     for (const [pool, { engine }] of this.#pools) {
       try {
         this.#lastSeen.set(pool, await Promise.all((await engine.inspect()).map((found) => toObserved(pool, found))));
@@ -140,6 +148,7 @@ export class MirrorDriver implements MirrorPort {
       }
       mirrors.push(...(this.#lastSeen.get(pool) ?? []));
     }
+    this.#hasNone = mirrors.length === 0 && this.#unreadablePools.size === 0;
     void this.#ports.admit(mirrors);
     const { storage } = this.#options;
     return { mirrors, ...(storage === null ? {} : { storageAddress: addressOf(storage) }) };
