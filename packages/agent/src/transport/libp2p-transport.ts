@@ -144,8 +144,17 @@ export class Libp2pTransport implements TransportPort {
       this.#addressNews.met(peerId);
       this.#options.onContact?.();
     });
-    this.#lastCheckMs = performance.now();
-    this.#checkTimer = setInterval(() => this.#check(), this.#tuning.checkMs);
+  }
+
+  /** Runs the timer of the checks while there are other members. */
+  #updateCheckTimer(): void {
+    if (this.#byId.size === 0 || !this.#running) {
+      clearInterval(this.#checkTimer);
+      this.#checkTimer = undefined;
+    } else if (this.#checkTimer === undefined) {
+      this.#lastCheckMs = performance.now();
+      this.#checkTimer = setInterval(() => this.#check(), this.#tuning.checkMs);
+    }
   }
 
   send(to: NodeId, message: PeerMessage): void {
@@ -196,6 +205,7 @@ export class Libp2pTransport implements TransportPort {
       this.#acceptor.drop(id);
     }
     this.#byId = others;
+    this.#updateCheckTimer();
     this.#byPeerId.clear();
     for (const peer of others.values()) this.#byPeerId.set(peer.peerId, peer);
     node.setMembers(new Set(this.#byPeerId.keys()));
@@ -297,7 +307,7 @@ export class Libp2pTransport implements TransportPort {
   async stop(): Promise<void> {
     if (!this.#running) return;
     this.#running = false;
-    clearInterval(this.#checkTimer);
+    this.#updateCheckTimer();
     this.#stopWatchingConnections?.();
     for (const link of this.#links.values()) link.close();
     this.#links.clear();

@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { buffer } from 'node:stream/consumers';
 import { noise } from '@chainsafe/libp2p-noise';
 import type { MessageStream, Stream } from '@libp2p/interface';
@@ -66,6 +67,21 @@ t.test('streams carry many windows in both directions', async (t) => {
   }
   t.same(await Promise.all(echoes), [true, true, true, true, true]);
   await until('ended streams are forgotten', () => connection.streams.length === 0);
+});
+
+t.test('small messages get few window updates, and never use up the window', async (t) => {
+  const { open, nearSecured } = await connected(t);
+  const [here, there] = await open();
+  let packets = 0;
+  nearSecured().addEventListener('message', () => void packets++);
+  const messages = 600;
+  const message = new Uint8Array(MIB / 512);
+  for (let sent = 0; sent < messages; sent++) {
+    const arrived = once(there, 'message');
+    here.send(message);
+    await arrived;
+  }
+  t.ok(packets > 0 && packets < messages / 4, `${packets} packets came back`);
 });
 
 t.test('a paused stream gets one window and blocks no other, and queued data goes in slices', async (t) => {

@@ -19,7 +19,12 @@ const EARLY_STREAMS_MAX = 1_000;
 const BACKLOG_FRAMES_MAX = 16_384;
 const BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
 /** A frame's header (https://github.com/hashicorp/yamux/blob/master/spec.md#framing). Only data frames have a body. */
-const HEADER = { bytes: 12, typeAt: 1, lengthAt: 8, dataType: 0 };
+const HEADER = { bytes: 12, typeAt: 1, flagsAt: 2, streamAt: 4, lengthAt: 8, dataType: 0, windowUpdateType: 1 };
+/**
+ * Window updates are held back until they add up to `bytes`, a sixteenth of the smallest window, and for at most so many
+ * streams.
+ */
+const HELD_UPDATES = { bytes: 16 * 1024, streams: 64 };
 
 export function yamuxMuxer(): StreamMuxerFactory {
   const library = yamux({
@@ -28,6 +33,7 @@ export function yamuxMuxer(): StreamMuxerFactory {
   })();
   const createStreamMuxer = (connection: MessageStream): StreamMuxer => {
     guardSending(connection);
+    joinWindowUpdates(connection);
     refuseLargeFrames(connection);
     const muxer = library.createStreamMuxer(connection);
     // When a full connection has room again, streams write in the order of this list, and the first may fill it. Rotate
@@ -58,6 +64,33 @@ function guardSending(connection: MessageStream): void {
       // an exception would end the process.
       return false;
     }
+  };
+}
+
+/**
+ * Joins the small window updates of each stream. yamux answers every frame of data with one, so each heartbeat would cost
+ * both hosts twice the packets and wake-ups. The sender keeps nearly its whole window, so it never waits for a held update.
+ */
+function joinWindowUpdates(connection: MessageStream): void {
+  const send = connection.send.bind(connection);
+  /** The latest held frame of each stream. Its length is the sum of all. */
+  const held = new Map<number, Buffer>();
+  connection.send = (frame) => {
+    if (!(frame instanceof Uint8Array) || frame[HEADER.typeAt] !== HEADER.windowUpdateType) return send(frame);
+    const update = Buffer.from(frame);
+    // Flags open and close the stream.
+    if (update.length !== HEADER.bytes || update.readUInt16BE(HEADER.flagsAt) !== 0) return send(frame);
+    const stream = update.readUInt32BE(HEADER.streamAt);
+    const bytes = update.readUInt32BE(HEADER.lengthAt) + (held.get(stream)?.readUInt32BE(HEADER.lengthAt) ?? 0);
+    update.writeUInt32BE(bytes, HEADER.lengthAt);
+    held.delete(stream);
+    if (bytes >= HELD_UPDATES.bytes) return send(update);
+    held.set(stream, update);
+    // The oldest probably belongs to a stream that has ended. The peer ignores it then.
+    const [oldest] = held.size > HELD_UPDATES.streams ? held : [];
+    if (oldest === undefined) return !connection.writableNeedsDrain;
+    held.delete(oldest[0]);
+    return send(oldest[1]);
   };
 }
 
