@@ -52,6 +52,15 @@ t.test('a minute of running makes the next start the first; a minute of waiting 
   t.end();
 });
 
+t.test('a process has run until it is seen gone, even if the driver has reported nothing meanwhile', async (t) => {
+  const backoff = new Backoff();
+  for (const nowMs of [0, 1000, 3000]) backoff.ended(start(), OK, nowMs);
+  backoff.observed([{ name: 'web', ready: true, process: { pid: 1, startedAtMs: 0 } }], 4000);
+  backoff.observed([{ name: 'web', ready: false }], 90_000);
+  backoff.ended(start(), OK, 90_000);
+  t.equal(wait(backoff, start(), 90_000), 1000);
+});
+
 t.test('what was seen before an action ended is out of date', (t) => {
   const backoff = new Backoff();
   backoff.ended(start(), OK, 0);

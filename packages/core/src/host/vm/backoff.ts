@@ -15,8 +15,6 @@ export const BACKOFF_RESET_MS = 60_000;
 export interface Attempt extends LaneAttempt {
   /** Monotonic time at which the attempt ended. */
   readonly atMs: number;
-  /** Monotonic time at which the started process was last seen running. */
-  readonly seenUpMs?: number;
   /** Absent when it succeeded. */
   readonly failure?: ActionFailure;
   /** The versions of the sources that this attempt has looked up. The build itself is still to come. */
@@ -27,6 +25,8 @@ export interface Attempt extends LaneAttempt {
 export interface BackoffView {
   /** The latest attempt of this kind for this purpose. */
   attempt(name: string, type: DriverAction['type'], purpose: string): Attempt | undefined;
+  /** Whether the back-off of any action on the VM ends after `nowMs`. */
+  isWaiting(name: string, nowMs: number): boolean;
   /** Whether an action on the VM has ended since the driver's last observation, which is therefore outdated. */
   stale(name: string): boolean;
   /**
@@ -70,11 +70,19 @@ export function purposeOf(action: DriverAction): string {
 export class Backoff implements BackoffView {
   readonly #stale = new Set<string>();
   readonly #attempts = new Map<string, Map<DriverAction['type'], Attempt>>();
+  /** By name, for the latest start: when its process was first seen gone. Null while it runs. */
+  readonly #endedMs = new Map<string, number | null>();
   #unhealthy: ReadonlyMap<string, { readonly pid: number; readonly sinceMs: number }> = new Map();
 
   attempt(name: string, type: DriverAction['type'], purpose: string): Attempt | undefined {
     const attempt = this.#attempts.get(name)?.get(type);
     return attempt?.purpose === purpose ? attempt : undefined;
+  }
+
+  isWaiting(name: string, nowMs: number): boolean {
+    for (const { notBeforeMs } of this.#attempts.get(name)?.values() ?? [])
+      if (nowMs < notBeforeMs && notBeforeMs !== Number.POSITIVE_INFINITY) return true;
+    return false;
   }
 
   stale(name: string): boolean {
@@ -101,7 +109,10 @@ export class Backoff implements BackoffView {
       return;
     }
     const before = this.attempt(name, action.type, purpose);
-    const ranLongEnough = before?.seenUpMs !== undefined && before.seenUpMs - before.atMs >= BACKOFF_RESET_MS;
+    const endedMs = action.type === 'start' ? this.#endedMs.get(name) : undefined;
+    if (action.type === 'start') this.#endedMs.delete(name);
+    const ranLongEnough =
+      before !== undefined && endedMs !== undefined && (endedMs ?? nowMs) - before.atMs >= BACKOFF_RESET_MS;
     // A start that failed because the host had no lease does not count as an attempt. It still gets the shortest pause,
     // in case the watchdog has lost its files.
     const hadNoLease = !outcome.ok && outcome.reason === NO_LEASE;
@@ -129,19 +140,22 @@ export class Backoff implements BackoffView {
     const unhealthy = new Map<string, { pid: number; sinceMs: number }>();
     this.#unhealthy = unhealthy;
     for (const vm of vms) {
-      if (vm.process === undefined) continue;
+      if (vm.process === undefined) {
+        // The driver reports only changes, so the process has run until now.
+        if (this.#endedMs.get(vm.name) === null) this.#endedMs.set(vm.name, nowMs);
+        continue;
+      }
       const { pid } = vm.process;
       const known = before.get(vm.name);
       if (vm.unhealthy === true && vm.frozen !== true && vm.runState === undefined)
         unhealthy.set(vm.name, known?.pid === pid ? known : { pid, sinceMs: nowMs });
-      const byType = this.#attempts.get(vm.name);
-      const start = byType?.get('start');
-      if (start !== undefined) byType?.set('start', { ...start, seenUpMs: nowMs });
+      if (this.#attempts.has(vm.name)) this.#endedMs.set(vm.name, null);
     }
   }
 
   /** Forgets all VMs except these. */
   keep(names: Pick<ReadonlySet<string>, 'has'>): void {
     for (const name of this.#attempts.keys()) if (!names.has(name)) this.#attempts.delete(name);
+    for (const name of this.#endedMs.keys()) if (!this.#attempts.has(name)) this.#endedMs.delete(name);
   }
 }
