@@ -41,8 +41,10 @@ export function takenAtMs(state: ClusterState, vm: Vm, host: Host): number | und
   if (!isFenced(vm.spec) || awaitsBoot(vm, host) || mayRunAlone(host)) return undefined;
   const settings = state.cluster?.settings;
   const { reachableSinceMs, trouble, restarting, inOutage, drain } = host;
-  // A host in trouble got its last lease just now, and a silent one before the leader gave it up.
-  const renewedMs = reachableSinceMs - (trouble === undefined ? CONTROL_OPTIONS.lostAfterMs : 0);
+  // A host in trouble got its last lease just now, and a silent one before the leader gave it up. A bad link may mean either:
+  // a host that hears no leader stops renewing, although it is still heard.
+  const silentPart = trouble === undefined ? 1 : trouble === 'link' ? 0.5 : 0;
+  const renewedMs = reachableSinceMs - silentPart * CONTROL_OPTIONS.lostAfterMs;
   const leaseEndMs = Math.max(
     renewedMs + leaderLimitMs(leaseTimingOf(settings)),
     restarting === undefined ? 0 : restarting.sinceMs + restarting.waitMs,
