@@ -19,15 +19,13 @@ function flagsAfter(percents: readonly number[], loadMs = 0, youngMib = 1, slowd
   const usage = mock.method(process, 'cpuUsage');
   const loop = mock.method(performance, 'eventLoopUtilization');
   const subscribe = mock.method(channels, 'subscribe', () => undefined);
-  mock.timers.enable({ apis: ['setInterval'] });
   syncBuiltinESMExports();
   setV8Flags();
-  for (const percent of percents) {
+  for (const [second, percent] of percents.entries()) {
     usage.mock.mockImplementation(() => ({ user: percent * 10_000, system: 0 }));
     const active = Math.min(1_000, percent * slowdown * 10);
     loop.mock.mockImplementation(() => ({ active, idle: 1_000 - active, utilization: active / 1_000 }));
-    subscribe.mock.calls[0]?.arguments[1]?.(loadMs, 'n3xd.load');
-    mock.timers.tick(1_000);
+    subscribe.mock.calls[0]?.arguments[1]?.({ nowMs: second * 1_000, loadMs }, 'n3xd.tick');
   }
   mock.reset();
   return flags.mock.calls.flatMap((call) => call.arguments[0]?.split(' ') ?? []);

@@ -32,8 +32,9 @@ const COMPILERS = {
 const GROWTH = { off: '--semi-space-growth-factor=1', on: '--semi-space-growth-factor=2' };
 const YOUNG_BYTES = 24 * 1024 * 1024;
 
+/** The least time between two samples. The loop's ticks take them, so that they never wake a host at rest. */
 const SAMPLE_MS = 1_000;
-/** Share of a core from which on n3xd counts as busy. An idle leader of a few hosts takes 5 %. */
+/** Share of a core from which on n3xd counts as busy. */
 const BUSY = 0.2;
 /** Share of the time for which its event loop is at work then, if the host gives n3xd less of a core than that. */
 const STARVED = 0.6;
@@ -58,17 +59,15 @@ export function setV8Flags() {
   let loadMs = 0;
   let compiles = false;
   let grows = false;
-  subscribe('n3xd.load', (tickMs) => {
-    loadMs += tickMs;
-  });
-  const sample = () => {
+  let sampledMs;
+  const sample = (elapsedMs) => {
     const { user, system } = process.cpuUsage(before);
     before = process.cpuUsage();
     const { utilization } = performance.eventLoopUtilization(loopBefore);
     loopBefore = performance.eventLoopUtilization();
     const isLoaded = loadMs >= LOAD_MS;
     loadMs = 0;
-    const works = isLoaded || utilization > STARVED || user + system > BUSY * SAMPLE_MS * 1_000;
+    const works = isLoaded || utilization > STARVED || user + system > BUSY * elapsedMs * 1_000;
     busySamples = works && startSamples === 0 ? busySamples + 1 : 0;
     startSamples = works ? Math.max(0, startSamples - 1) : 0;
     if (!compiles && (isLoaded || busySamples >= LASTING_SAMPLES)) {
@@ -79,5 +78,11 @@ export function setV8Flags() {
     if (wanted !== grows) setFlagsFromString(wanted ? GROWTH.on : GROWTH.off);
     grows = wanted;
   };
-  setInterval(sample, SAMPLE_MS).unref();
+  subscribe('n3xd.tick', (tick) => {
+    loadMs += tick.loadMs;
+    sampledMs ??= tick.nowMs - SAMPLE_MS;
+    if (tick.nowMs - sampledMs < SAMPLE_MS) return;
+    sample(tick.nowMs - sampledMs);
+    sampledMs = tick.nowMs;
+  });
 }

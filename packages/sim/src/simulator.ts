@@ -20,6 +20,7 @@ import { MembershipChecker } from './checkers/membership.ts';
 import { NeedlessEndChecker } from './checkers/needless-ends.ts';
 import { ForeignDataChecker } from './checkers/others.ts';
 import { checkQueues } from './checkers/queue-bounds.ts';
+import { isAtRest, MissedWorkChecker, RestChecker } from './checkers/rest.ts';
 import { RestartChecker } from './checkers/restarts.ts';
 import { RolloutChecker } from './checkers/rollouts.ts';
 import { SafetyCheckers } from './checkers/safety.ts';
@@ -218,6 +219,8 @@ class Run {
         ...this.#features.flatMap(({ observer }) => observer ?? []),
         new GuestNetworkChecker(),
         new SetNameChecker(),
+        new MissedWorkChecker(),
+        ...(isAtRest(options) ? [new RestChecker()] : []),
         new GuestReachChecker(() => this.#world.timeline.nowMs, leasesHold),
         this.#adoptionChecker,
         this.#foreignDataChecker,

@@ -17,7 +17,7 @@ type Counts = Work & { ticks: number };
 
 /** About a quarter above the counts of this build. Threads also write to wake each other, so system calls have more room. */
 const LIMITS = {
-  tick: { calls: 3_500, allocatedBytes: 104_000, writeCalls: 10, writtenBytes: 150 },
+  rest: { calls: 3_300, allocatedBytes: 88_000, writeCalls: 4, writtenBytes: 115 },
   write: { calls: 2_900, allocatedBytes: 79_000, writeCalls: 4, writtenBytes: 6_400 },
   read: { calls: 790, allocatedBytes: 22_000, writeCalls: 1.3, writtenBytes: 630 },
 };
@@ -52,17 +52,17 @@ async function counted(sum: Counts = { ticks: 0, calls: 0, allocatedBytes: 0, wr
   return sum;
 }
 
-async function send(request: (number: number) => readonly [line: string, body?: object]): Promise<void> {
-  const texts = Array.from({ length: BATCH }, (_, number) => {
+async function send(request: (number: number) => readonly [line: string, body?: object], count = BATCH): Promise<void> {
+  const texts = Array.from({ length: count }, (_, number) => {
     const [line, body] = request(number);
     const content = JSON.stringify(body) ?? '';
-    const last = number === BATCH - 1 ? 'connection: close\r\n' : '';
+    const last = number === count - 1 ? 'connection: close\r\n' : '';
     return `${line} HTTP/1.1\r\nhost: n3x\r\ncontent-type: application/json\r\ncontent-length: ${content.length}\r\n${last}\r\n${content}`;
   });
   const socket = connect(leader.socket);
   socket.write(texts.join(''));
   const answers = await text(socket);
-  if (answers.match(/HTTP\/1.1 20[01]/g)?.length !== BATCH) throw new Error(answers.slice(0, 1_000));
+  if (answers.match(/HTTP\/1.1 20[01]/g)?.length !== count) throw new Error(answers.slice(0, 1_000));
 }
 
 const annotate = (vm: number, note: string) =>
@@ -79,12 +79,18 @@ const write = (round: number) =>
   });
 const read = () => send((vm) => [`GET /v1/vms/vm${vm}/annotations`]);
 
-/** The work since the last count, and during so many further ticks of each host. */
-async function afterTicks(ticks: number): Promise<Counts> {
+/**
+ * The work since the last count, and during so many further ticks of each host. With `staysAwake`, two writes per second keep
+ * the hosts from resting, so that their ticks are like those between requests.
+ */
+async function afterTicks(ticks: number, staysAwake: boolean): Promise<Counts> {
   const sum = await counted();
   const end = sum.ticks + 3 * ticks;
   await until('the ticks have passed', 60_000, async () => {
-    await new Promise((resolve) => setTimeout(resolve, 1_000));
+    for (const vm of [0, 1]) {
+      if (staysAwake) await send(() => annotate(vm, String(sum.ticks)), 1);
+      await new Promise((resolve) => setTimeout(resolve, 500));
+    }
     return (await counted(sum)).ticks >= end;
   });
   return sum;
@@ -98,10 +104,12 @@ function within(t: Test, limits: Work, found: (kind: keyof Work) => number): voi
 await send((vm) => ['POST /v1/vms', { name: `vm${vm}`, power: 'stopped', spec: { source: { kind: 'inline' } } }]);
 await send((vm) => annotate(vm, 'first'));
 await read();
-await afterTicks(30);
-const idle = await afterTicks(70);
+await afterTicks(30, true);
+const idle = await afterTicks(70, true);
+await afterTicks(45, false);
+const rest = await afterTicks(25, false);
 
-await t.test('a tick of an idle host', async (t) => within(t, LIMITS.tick, (kind) => idle[kind] / idle.ticks));
+await t.test('a tick of a host at rest', async (t) => within(t, LIMITS.rest, (kind) => rest[kind] / rest.ticks));
 
 for (const [name, batch] of [
   ['write', write],
@@ -111,7 +119,7 @@ for (const [name, batch] of [
     await counted();
     for (let round = 0; round < BATCHES; round++) await batch(round);
     // The audit log and the applied state reach the disks later.
-    const all = await (name === 'write' ? afterTicks(30) : counted());
+    const all = await (name === 'write' ? afterTicks(30, true) : counted());
     within(t, LIMITS[name], (kind) => (all[kind] - (idle[kind] * all.ticks) / idle.ticks) / BATCH / BATCHES);
   });
 }

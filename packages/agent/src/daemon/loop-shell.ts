@@ -34,8 +34,8 @@ const ANSWER_MARGIN_MS = 250;
  */
 const ORIGIN_MS = Number(process.hrtime.bigint()) / 1e6 - performance.now();
 
-/** Tells `bin/v8-flags.mjs` of each tick under load, with its length in ms. */
-const LOAD_CHANNEL = channel('n3xd.load');
+/** Tells `bin/v8-flags.mjs` of each tick: its time, and its length in ms if it is under load. */
+const TICK_CHANNEL = channel('n3xd.tick');
 
 /** Monotonic time in ms. */
 export function monotonicMs(): number {
@@ -71,7 +71,9 @@ export class LoopShell implements ClientPort {
   readonly #meter = new LoopMeter(() => performance.now());
   #nextId = 1;
   #flushScheduled = false;
-  #tickTimer: NodeJS.Timeout | null = null;
+  #tickTimer: NodeJS.Timeout | undefined;
+  /** The monotonic time for which `#tickTimer` is set. Undefined before the start. */
+  #tickAtMs: number | undefined;
   #wakeTimer: NodeJS.Timeout | null = null;
   #stopped = false;
   #lastQuorumAtMs = Number.NEGATIVE_INFINITY;
@@ -129,14 +131,14 @@ export class LoopShell implements ClientPort {
 
   /** Starts the clock. */
   start(): void {
+    this.#tickAtMs = 0;
     this.#tick();
-    this.#tickTimer = setInterval(() => this.#tick(), this.#tickMs);
   }
 
   /** Stops the clock and fails all pending requests. Nothing leaves the loop afterwards. */
   stop(): void {
     this.#stopped = true;
-    if (this.#tickTimer !== null) clearInterval(this.#tickTimer);
+    clearTimeout(this.#tickTimer);
     if (this.#wakeTimer !== null) clearTimeout(this.#wakeTimer);
     const error = new N3xError(
       ERROR_CODES.unreachable,
@@ -152,6 +154,7 @@ export class LoopShell implements ClientPort {
   /** Passes an input to the loop. It takes effect before the event loop waits for I/O again. */
   handle(input: LoopInput): void {
     if (this.#stopped) return;
+    if (this.#loop.isAtRest && input.type !== 'tick' && this.#loop.needsTick(monotonicMs())) this.#tick();
     this.onInput?.(input);
     if (dependsOnClock(input, this.#usesLeaseReads)) this.#loop.clock(bootMs());
     this.#meter.input(input, this.#loop);
@@ -173,6 +176,7 @@ export class LoopShell implements ClientPort {
       this.#loop.flush();
       this.#meter.turns.add(performance.now() - beganMs);
       this.#armWake();
+      this.#armTick();
       // A flush decides and acts before it applies entries. Consequences of the new state must not wait for the next
       // input.
       if (this.#loop.state.index !== index && !this.#loop.isUnderLoad) this.#flushSoon();
@@ -255,10 +259,20 @@ export class LoopShell implements ClientPort {
     for (const listener of this.#listeners) listener.reset(index);
   }
 
-  #tick(): void {
-    this.handle({ type: 'tick', nowMs: monotonicMs(), wallMs: Date.now() });
-    if (this.#loop.status.hasQuorum) this.#lastQuorumAtMs = monotonicMs();
-    if (this.#loop.isUnderLoad) LOAD_CHANNEL.publish(this.#tickMs);
+  readonly #tick = (): void => {
+    const nowMs = monotonicMs();
+    this.handle({ type: 'tick', nowMs, wallMs: Date.now() });
+    if (this.#loop.status.hasQuorum) this.#lastQuorumAtMs = nowMs;
+    TICK_CHANNEL.publish({ nowMs, loadMs: this.#loop.isUnderLoad ? this.#tickMs : 0 });
+  };
+
+  /** Sets the timer for the time at which the loop wants its next tick. */
+  #armTick(): void {
+    const atMs = this.#loop.nextTickMs;
+    if (this.#tickAtMs === undefined || atMs === this.#tickAtMs) return;
+    this.#tickAtMs = atMs;
+    clearTimeout(this.#tickTimer);
+    this.#tickTimer = setTimeout(this.#tick, Math.max(1, atMs - monotonicMs()));
   }
 
   /**

@@ -87,6 +87,11 @@ export class ChannelControl {
     this.#complete = complete;
   }
 
+  /** Whether a scan is in progress. */
+  get isBusy(): boolean {
+    return this.#scan !== undefined;
+  }
+
   /** The next decisions. `nowMs` is monotonic. */
   plan(state: ClusterState, nowMs: number, view: View): Decision[] {
     if (state.table('channel').size + this.#channelMemories.size === 0) return [];

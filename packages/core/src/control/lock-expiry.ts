@@ -27,6 +27,11 @@ export class LockExpiry {
   #state: ClusterState | undefined;
   #version = -1;
 
+  /** Whether a claim may expire. */
+  get isBusy(): boolean {
+    return this.#sessions.size > 0;
+  }
+
   /** Call this when this host stops being leader. Its counts become void. */
   clear(): void {
     this.#sessions = new Map();

@@ -234,6 +234,11 @@ export class Rollouts {
   }
 
   /** The next steps of all rollouts. */
+  /** Whether a timer runs. */
+  get isBusy(): boolean {
+    return this.#timerStartsMs.size > 0;
+  }
+
   plan(state: ClusterState, nowMs: number, view: LeaderView): Decision[] {
     if (state.table('rollout').size + this.#timerStartsMs.size === 0) return [];
     const before = this.#timerStartsMs;

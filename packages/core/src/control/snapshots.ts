@@ -165,10 +165,20 @@ function planSnapshot(state: ClusterState, snapshot: Snapshot): Decision[] {
  */
 type Check = (state: ClusterState, wallMs: number, effort: Effort, ageOf: AgeOf) => Decision[];
 
-/** Lists the checks of one pass. They are taken from the end, so the VMs that wait for a host are listed last. */
-function checksOf(state: ClusterState): Check[] {
+/** Whether time alone can bring a decision about a VM. */
+function hasSchedule(state: ClusterState, vm: Vm | undefined): boolean {
+  if (vm === undefined) return false;
+  if (vm.spec.maxLossSeconds !== undefined || replicaPlan(state, vm) !== undefined) return true;
+  return vmVolumes(vm).some(({ protection }) => protection !== undefined);
+}
+
+/**
+ * Lists the checks of one pass: those of the VMs in `names`, and with `isFull` also those that only a new state can
+ * change. They are taken from the end, so the VMs that wait for a host are listed last.
+ */
+function checksOf(state: ClusterState, names: readonly string[], isFull: boolean): Check[] {
   const checks: Check[] = [];
-  for (const { id } of state.table('snapshot').all()) {
+  for (const { id } of isFull ? state.table('snapshot').all() : []) {
     checks.push((now) => [now.table('snapshot').get(id) ?? []].flat().flatMap((one) => planSnapshot(now, one)));
   }
   for (const { uid, protection } of state.table('volume').all()) {
@@ -180,8 +190,7 @@ function checksOf(state: ClusterState): Check[] {
   }
   for (const name of [...state.indexes.unreplicated].sort())
     checks.push((now, wallMs) => planAdoption(now, name, wallMs));
-  const names = [...state.indexes.withVolumes].sort();
-  for (const name of names.sort((a, b) => Number(state.waiting.has(a)) - Number(state.waiting.has(b)))) {
+  for (const name of names.toSorted((a, b) => Number(state.waiting.has(a)) - Number(state.waiting.has(b)))) {
     checks.push((now, ...rest) => [now.vm(name) ?? []].flat().flatMap((vm) => planVm(now, vm, ...rest)));
   }
   return checks;
@@ -192,12 +201,19 @@ export class SnapshotControl {
   readonly #ages = new SteadyAges();
   #checks: Check[] = [];
   #passStartMs = Number.NEGATIVE_INFINITY;
+  /** The state of the last full pass, unless it had decisions. `names` has the VMs with a schedule. */
+  #settled: { readonly state: ClusterState; readonly index: number; names?: readonly string[] } | undefined;
+
+  /** Whether a pass is in progress. */
+  get isBusy(): boolean {
+    return this.#checks.length > 0;
+  }
 
   /** The next decisions. `nowMs` is monotonic. */
   plan(state: ClusterState, nowMs: number, { wallMs, roomFor }: Pick<LeaderView, 'wallMs' | 'roomFor'>): Decision[] {
     if (this.#checks.length === 0 && nowMs - this.#passStartMs >= PASS_MS) {
       this.#passStartMs = nowMs;
-      this.#checks = checksOf(state);
+      this.#checks = this.#nextPass(state);
     }
     const ageOf = this.#ages.at(wallMs, nowMs);
     // Start measuring the time since the last outage now. Otherwise that would begin only when the first VM fails over,
@@ -218,6 +234,19 @@ export class SnapshotControl {
       this.#checks.pop();
       decisions.unshift(...found);
     }
+    // A decision may be lost, and a check may have run out of searches.
+    if (decisions.length > 0 || effort.searches <= 0) this.#settled = undefined;
     return decisions;
+  }
+
+  #nextPass(state: ClusterState): Check[] {
+    const settled = this.#settled;
+    const allNames = (): string[] => [...state.indexes.withVolumes].sort();
+    if (settled?.state !== state || settled.index !== state.index) {
+      this.#settled = { state, index: state.index };
+      return checksOf(state, allNames(), true);
+    }
+    settled.names ??= allNames().filter((name) => hasSchedule(state, state.vm(name)));
+    return checksOf(state, settled.names, false);
   }
 }

@@ -21,6 +21,11 @@ export class StandbyControl {
   #seenVersions = '';
   #lastStepMs = Number.NEGATIVE_INFINITY;
 
+  /** Whether a pass is in progress. */
+  get isBusy(): boolean {
+    return this.#nextVmName !== undefined;
+  }
+
   /** Call this when this host stops being leader. */
   clear(): void {
     this.#nextVmName = undefined;

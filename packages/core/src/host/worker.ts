@@ -21,6 +21,8 @@ export interface WorkerHost<Port extends keyof Ports = keyof Ports> {
   readonly ports: Pick<Ports, Port | 'journal'>;
   /** Proposes a command, unless one with this key is in progress. It may be lost, so offer it while it is needed. */
   offer(key: string, command: Command): void;
+  /** The option of this name in `LoopOptions`. */
+  readonly checksSkips?: boolean;
 }
 
 /** Finds a worker that comes earlier in the list in `loop/workers.ts`. */
@@ -45,6 +47,10 @@ export interface WholeTurn extends Turn {
 }
 
 const POLL_TICKS = 10;
+/** Time in ms after which work that was skipped as needless is done anyway, as a net below that judgement. */
+export const FULL_PASS_MS = 50_000;
+/** The event in the journal when such work had an effect. That is a bug. */
+export const WORK_MISSED = 'host.workMissed';
 
 /** When a worker runs, apart from inputs of its driver. */
 export interface Schedule {
@@ -60,6 +66,11 @@ export interface Schedule {
   readonly runsAlone?: true;
   /** Whether it runs on any state. It must then check `current` itself. */
   readonly runsAlways?: true;
+  /**
+   * Whether it stops polling after a run without a proposal or an action, until the state changes or any driver reports.
+   * A run that waits for a time must then say so with `runAgain`.
+   */
+  readonly settles?: true;
   /** Returns a number that changes when the state needs a run. Default: every change of the state needs one. */
   readonly revision?: (state: ClusterState) => number;
 }
@@ -69,6 +80,10 @@ export interface Ticks {
   sinceRun: number;
   /** For this many more ticks, only an input or a change of the state can make a run due. */
   quiet: number;
+  /** Whether the host must be awake when those ticks are over. Otherwise any later tick will do. */
+  isWaiting: boolean;
+  /** Whether the state has changed or a driver has reported since the last run. */
+  hasNews: boolean;
 }
 
 /** A reconciler with its memory. `Action` is what it asks of its driver. */
@@ -78,13 +93,23 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
   protected readonly running = new Map<number, Action>();
   /** When it runs. */
   protected readonly schedule: Schedule = {};
-  readonly ticks: Ticks = { sinceRun: Number.POSITIVE_INFINITY, quiet: 0 };
+  readonly ticks: Ticks = { sinceRun: Number.POSITIVE_INFINITY, quiet: 0, isWaiting: true, hasNews: true };
   #nextToken = 1;
   #isRunRequested = true;
   #lastRevision: number | undefined;
+  /** Proposals and actions of the last run. */
+  #effects = 0;
+  #lastRunMs = Number.NEGATIVE_INFINITY;
+  #runAgainMs = Number.NEGATIVE_INFINITY;
 
   constructor(host: WorkerHost<Port>) {
-    this.host = host;
+    this.host = {
+      ...host,
+      offer: (key, command) => {
+        this.#effects++;
+        host.offer(key, command);
+      },
+    };
   }
 
   /** The port without which it has no work, if not every host has that port. */
@@ -115,6 +140,11 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
     return false;
   }
 
+  /** With `settles`: call this in a run that waits for the monotonic time `atMs`. Without it, the worker keeps polling. */
+  protected runAgain(atMs = Number.NEGATIVE_INFINITY): void {
+    this.#runAgainMs = Math.min(this.#runAgainMs, atMs);
+  }
+
   /** Asks for a run. */
   wake(): void {
     this.#isRunRequested = true;
@@ -128,33 +158,54 @@ export abstract class Worker<Port extends keyof Ports = never, Action = never, G
 
   /** Reconciles, if a run is due. Returns whether it was. */
   run(turn: Given): boolean {
-    const { pollTicks = POLL_TICKS, restTicks = 0, revision, runsAlone, runsAlways } = this.schedule;
+    const { pollTicks = POLL_TICKS, restTicks = 0, revision, runsAlone, runsAlways, settles } = this.schedule;
     const { ticks } = this;
     const { sinceRun } = ticks;
     // Stay quiet until the rest is over, or else until the next poll.
     ticks.quiet = sinceRun < restTicks ? restTicks - sinceRun : sinceRun < pollTicks ? pollTicks - sinceRun : pollTicks;
+    ticks.isWaiting = true;
     if (!(turn.current || runsAlways || (runsAlone && turn.alone)) || sinceRun < restTicks) return false;
     const currentRevision = revision?.(turn.state);
-    const isDue =
-      this.#isRunRequested ||
-      currentRevision !== this.#lastRevision ||
-      (sinceRun >= pollTicks && !this.isSettled(turn.state));
-    if (!isDue) return false;
+    const isAsked = this.#isRunRequested || currentRevision !== this.#lastRevision;
+    const isSettled = !isAsked && (settles ? this.#hasSettled(turn) : this.isSettled(turn.state));
+    const isNetDue = settles && (this.host.checksSkips || turn.nowMs - this.#lastRunMs >= FULL_PASS_MS);
+    if (!isAsked && (sinceRun < pollTicks || (isSettled && !isNetDue))) {
+      ticks.isWaiting = !isSettled;
+      return false;
+    }
     if (!this.isReady(turn.state)) {
       ticks.quiet = Math.max(pollTicks, POLL_TICKS);
+      ticks.isWaiting = false;
       return false;
     }
     this.#isRunRequested = false;
     ticks.sinceRun = 0;
     ticks.quiet = 0;
     this.#lastRevision = currentRevision;
+    ticks.hasNews = false;
+    this.#effects = 0;
+    this.#lastRunMs = turn.nowMs;
+    this.#runAgainMs = turn.current ? Number.POSITIVE_INFINITY : Number.NEGATIVE_INFINITY;
     this.reconcile(turn);
-    return true;
+    if (!isSettled) return true;
+    // This was only the net.
+    if (this.#effects > 0) this.host.ports.journal.log('warn', WORK_MISSED, { worker: this.constructor.name });
+    else {
+      ticks.quiet = pollTicks;
+      ticks.isWaiting = false;
+    }
+    return this.#effects > 0;
+  }
+
+  /** Whether a run would have the same inputs as the last one, which had no effect. */
+  #hasSettled({ current, nowMs }: Turn): boolean {
+    return current && !this.ticks.hasNews && this.#effects + this.running.size === 0 && nowMs < this.#runAgainMs;
   }
 
   /** Hands an action to a driver, which answers with the token that this returns. */
   protected begin(port: { perform(token: number, action: Action): void } | undefined, action: Action): number {
     const token = this.#nextToken++;
+    this.#effects++;
     this.running.set(token, action);
     port?.perform(token, action);
     return token;

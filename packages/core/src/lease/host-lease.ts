@@ -111,9 +111,8 @@ export class HostLease {
 
   /** The next request, if it is due. It must be sent immediately. With `isPaced`, only {@link renewNow} makes it due. */
   renew(nowMs: number, isPaced = false): LeaseRenewMessage | undefined {
-    // Retry sooner only if no grant is valid either. A host without fenced VMs never arms the watchdog for its grants.
-    const endMs = Math.max(this.#armedUntilMs, this.#latestGrant?.deadlineMs ?? Number.NEGATIVE_INFINITY);
-    const everyMs = nowMs < endMs ? this.#renewMs : Math.min(this.#renewMs, RETRY_MS);
+    // Retry sooner only if no grant is valid either.
+    const everyMs = nowMs < this.#endMs ? this.#renewMs : Math.min(this.#renewMs, RETRY_MS);
     if (this.#lastSentMs !== null && (isPaced || nowMs - this.#lastSentMs < everyMs)) return undefined;
     this.#lastSentMs = nowMs;
     const sequence = ++this.#sequence;
@@ -125,6 +124,17 @@ export class HostLease {
       }
     }
     return { type: 'leaseRenew', bootId: this.#bootId, sequence };
+  }
+
+  /** No request is due before this time, unless {@link renewNow} is called. */
+  get nextRenewalMs(): number {
+    if (this.#lastSentMs === null) return Number.NEGATIVE_INFINITY;
+    return Math.min(this.#lastSentMs + this.#renewMs, Math.max(this.#lastSentMs + RETRY_MS, this.#endMs));
+  }
+
+  /** The end of the lease, or of the latest grant. A host without fenced VMs never arms the watchdog for its grants. */
+  get #endMs(): number {
+    return Math.max(this.#armedUntilMs, this.#latestGrant?.deadlineMs ?? Number.NEGATIVE_INFINITY);
   }
 
   /** Call this when there is a new leader. The next request is then due immediately. */

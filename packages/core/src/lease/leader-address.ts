@@ -47,6 +47,11 @@ export class LeaderAddress {
     this.#proveAndAssign(address, nowMs);
   }
 
+  /** When the next proof is due, if the cluster has an address. */
+  get nextProofMs(): number {
+    return Math.max((this.#officeMs ?? Number.POSITIVE_INFINITY) + WAIT_MS, this.#lastAskedMs + RENEW_MS);
+  }
+
   #proveAndAssign(address: string, askedMs: number): void {
     const leaderSinceMs = this.#officeMs;
     this.#lastAskedMs = askedMs;

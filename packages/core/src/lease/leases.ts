@@ -125,6 +125,19 @@ export class Leases {
     return this.#lateGrants >= 2;
   }
 
+  /** Until this time, only an input brings work for this host's own lease. */
+  get restsUntilMs(): number {
+    const hasLongLease =
+      this.#longLeaseCause !== undefined || this.#own.isInherited || this.#restart.isInUse(this.#self);
+    if (hasLongLease || this.#isStateNew || this.areGrantsLate) return this.#nowMs;
+    return Math.min(this.#own.nextRenewalMs, this.#hasFencedVms ? this.#own.untilMs : Number.POSITIVE_INFINITY);
+  }
+
+  /** On the leader: whether a host's lease is certain to last for so many more ms. */
+  lasts(state: ClusterState, hostId: NodeId, forMs: number): boolean {
+    return (this.#keeper.endsMs(state, hostId) ?? this.#nowMs) > this.#nowMs + forMs;
+  }
+
   /** State of the lease for a planned restart. */
   get restart(): RestartLeaseState {
     return this.#restart.state;

@@ -231,15 +231,24 @@ export class Consensus {
     if (this.#options.reads === 'lease') this.#node.setClock(nowMs / this.#options.tickMs);
   }
 
-  /** Advances the election and heartbeat clocks by one tick. */
-  tick(nowMs: number): void {
+  /** Advances the election and heartbeat clocks by so many ticks. A leader sends a heartbeat after `beatTicks`. */
+  tick(nowMs: number, ticks: number, beatTicks: number): void {
     this.#nowMs = nowMs;
+    // The ticks that were left out had no work.
+    if (ticks > 1) this.load.tick();
     this.load.tick();
     this.#apply();
     this.#quorumFirst.restart(this.#isLeader && this.load.isHigh ? this.#applied.confState : undefined);
-    this.#node.tick();
+    this.#node.tick(ticks, beatTicks);
     if (this.#appliedWrites.due(nowMs, this.load.isHigh)) this.#writeApplied();
     this.#sender.tick(nowMs);
+  }
+
+  /** Whether the whole log is committed, applied and written, and no transfer of any kind is in progress. */
+  get isAtRest(): boolean {
+    if (this.#appliedWrites.any || this.load.isHigh || this.#writes.size + this.#sender.size > 0) return false;
+    const node = this.#node;
+    return this.#leader !== NONE && this.#applied.index === node.lastIndex && node.leadTransferee === NONE;
   }
 
   /** Whether {@link Consensus.wake} should be called soon. */

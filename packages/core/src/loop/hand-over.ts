@@ -29,6 +29,11 @@ export class HandOver {
     this.#hostId = hostId;
   }
 
+  /** Whether it is still trying. */
+  isPending(nowMs: number): boolean {
+    return nowMs < this.#untilMs;
+  }
+
   /** Makes the first attempt. Does nothing on a host that does not lead. */
   begin(consensus: Consensus, nowMs: number): void {
     this.#untilMs = nowMs + HAND_OVER_MS;

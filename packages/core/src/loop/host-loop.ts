@@ -43,7 +43,9 @@ import { isPlausible } from './plausible.ts';
 import { propose } from './propose.ts';
 import { QuorumView } from './quorum-view.ts';
 import { Relays } from './relay/relays.ts';
+import { DIRECT } from './relay/topology.ts';
 import { Replica } from './replica.ts';
+import { Rest } from './rest.ts';
 import { type ResyncParts, ResyncSource, ResyncTarget } from './resync.ts';
 import { type Arrived, Screening } from './screening.ts';
 import type { LoopStatus } from './status.ts';
@@ -73,6 +75,7 @@ export class HostLoop {
   readonly #lastHeard = new LastHeard(CONTROL_OPTIONS.lostAfterMs);
   readonly #quorum: QuorumView;
   readonly #overload: Overload;
+  readonly #rest: Rest;
   readonly #workers: Workers;
   readonly #control: LeaderControl;
   /** Changes the leader sooner than Raft's election timeout would. */
@@ -100,6 +103,8 @@ export class HostLoop {
   readonly #resyncTarget: ResyncTarget;
   #nowMs = 0;
   #wallMs = 0;
+  /** The clock of leases at the last tick. */
+  #leaseClockMs = 0;
   #readSequence = 1;
   /** The number of reads in progress for leases and relays. On a busy server, one is always in progress. */
   #ownReadCount = 0;
@@ -120,12 +125,13 @@ export class HostLoop {
     );
     this.#quorum = new QuorumView(options, this.#lastHeard);
     this.#witness = new Witness(options);
+    this.#rest = new Rest(options, this.#lastHeard);
     this.#overload = new Overload(options.tickMs, journal);
     this.#commands = new PendingCommands(ports.client, options.maxPendingRequests);
     this.#reads = new PendingReads(options.maxPendingRequests);
     this.#ownProposals = new OwnProposals(requestPrefix(options.hostId) + options.bootId, OWN_PROPOSALS_LIMIT);
     const offer = (key: string, command: Command): void => this.#ownProposals.offer(key, command, this.#nowMs);
-    this.#workers = new Workers({ id: options.hostId, ports, offer });
+    this.#workers = new Workers({ id: options.hostId, ports, offer, checksSkips: options.checksSkips === true });
     this.#introductions = new Introductions(options, ports.transport, () => this.#consensus.applied.confState);
     this.#succession = new Succession(options, ports);
     this.#comparisons = new Comparisons({
@@ -300,6 +306,24 @@ export class HostLoop {
     return this.#consensus.wantsWake ? NOTICE_MS : null;
   }
 
+  /** The monotonic time in ms at which the loop wants the input `tick`. Check it after each {@link flush}. */
+  get nextTickMs(): number {
+    return this.#rest.nextTickMs;
+  }
+
+  /** Whether {@link nextTickMs} is more than one tick after the last. */
+  get isAtRest(): boolean {
+    return this.#rest.isOn;
+  }
+
+  /**
+   * Whether the loop has slept through a tick. It then needs one before any other input, so that its time is as fresh as
+   * that of a loop that never sleeps.
+   */
+  needsTick(nowMs: number): boolean {
+    return this.#rest.hasSkipped(nowMs);
+  }
+
   /** Takes one input. The next {@link flush} does what follows from it. */
   handle(input: LoopInput): void {
     switch (input.type) {
@@ -386,14 +410,45 @@ export class HostLoop {
     this.#consensus.flush();
     this.#relays.flush();
     this.#publish();
+    this.#rest.plan(this.#hasWorkForEachTick ? 1 : this.#restTicks());
+  }
+
+  /** Whatever waits for a time must show here or in `#restTicks`, unless it may be a second late. */
+  get #hasWorkForEachTick(): boolean {
+    return (
+      !this.#consensus.isAtRest ||
+      this.#commands.size + this.#reads.size > 0 ||
+      this.#current !== 'yes' ||
+      this.#introductions.topology !== DIRECT ||
+      this.#overload.isOn ||
+      this.#witness.hasUnreported ||
+      !(this.#ownProposals.isIdle && this.#resyncSource.isIdle && this.#resyncTarget.isIdle) ||
+      !this.#succession.isAtRest(this.#nowMs)
+    );
+  }
+
+  /** The number of ticks from the last one to the first that has work. */
+  #restTicks(): number {
+    const { state } = this;
+    const proofMs = state.cluster?.settings.address ? this.#address.nextProofMs : Number.POSITIVE_INFINITY;
+    const leaseMs = Math.min(this.#leases.restsUntilMs, proofMs);
+    return Math.min(
+      this.#rest.raftTicks(this.#consensus, state),
+      Math.ceil((leaseMs - this.#leaseClockMs) / this.#options.tickMs),
+      this.#consensus.isLeader ? this.#control.restTicks : Number.POSITIVE_INFINITY,
+      this.#workers.restTicks,
+    );
   }
 
   #tick(nowMs: number, wallMs: number): void {
     this.#nowMs = nowMs;
     this.#wallMs = wallMs;
-    this.#overload.tick(nowMs);
+    this.#leaseClockMs = this.#leases.nowMs;
+    const beatTicks = this.#rest.beat(this.#consensus, this.state);
+    const ticks = this.#rest.tick(nowMs);
+    this.#overload.tick(nowMs, ticks);
     this.#succession.tick(this.#consensus, this.state, this.#leases.areGrantsLate, nowMs);
-    this.#consensus.tick(nowMs);
+    this.#consensus.tick(nowMs, ticks, beatTicks);
     // Publish now, because a tick may apply entries, and listing a past state needs all changes up to the present
     // state.
     this.#publish();
@@ -414,8 +469,8 @@ export class HostLoop {
     this.#commands.expire(view);
     this.#reads.expire(view);
     this.#control.look(this.state, nowMs, view.noQuorumSinceMs, this.#consensus);
-    if (this.#consensus.isLeader) this.#control.tick();
-    this.#workers.tick();
+    if (this.#consensus.isLeader) this.#control.tick(ticks);
+    this.#workers.tick(ticks);
     this.#comparisons.tick(this.#consensus, nowMs);
     this.#resyncSource.tick(nowMs);
     this.#resyncTarget.tick(nowMs);
@@ -491,7 +546,8 @@ export class HostLoop {
   }
 
   #updateQuorum(): void {
-    this.#quorum.update(this.#consensus, this.#leader, this.#nowMs);
+    const extraTicks = this.#rest.slowestBeat(this.#consensus, this.state) - this.#options.heartbeatTicks;
+    this.#quorum.update(this.#consensus, this.#leader, this.#nowMs, extraTicks);
     if (!this.#quorum.hasQuorum) this.#current = 'no';
     else if (this.#current === 'no') this.#askCurrent();
   }

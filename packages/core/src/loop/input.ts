@@ -24,7 +24,7 @@ export function dependsOnClock(input: LoopInput, leasedReads: boolean): boolean 
 /** An event that the shell (the daemon or the simulator) passes to the loop. */
 export type LoopInput =
   /**
-   * Time has passed. `nowMs` is monotonic (boot time), `wallMs` is the wall clock. Comes every `tickMs` of the options.
+   * Time has passed. `nowMs` is monotonic (boot time), `wallMs` is the wall clock. `HostLoop.nextTickMs` says when.
    */
   | { readonly type: 'tick'; readonly nowMs: number; readonly wallMs: number }
   /** The wake-up that the loop requested with `wakeMs`. */

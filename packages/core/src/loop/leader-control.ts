@@ -29,10 +29,19 @@ import type { LoopOptions } from './options.ts';
 import type { Overload } from './overload.ts';
 import type { OwnProposals } from './own-proposals.ts';
 import type { LastHeard } from './peers.ts';
+import { SLEEP_MAX_MS } from './rest.ts';
+
+/**
+ * After so many runs in a row without news or decisions, the controllers wake the host no more. They run with the first
+ * tick after `pauseMs`. With the longest sleep added, that is still too short to look like a suspension.
+ */
+const CALM = { runs: 10, pauseMs: 700 };
 
 /** A controller for one area of the leader's work. */
 interface Controller {
   plan(state: ClusterState, nowMs: number, view: LeaderView): readonly Decision[];
+  /** Whether it needs runs at the usual rate, although the state stays the same. */
+  readonly isBusy?: boolean;
   /** Forgets what it knew as leader. */
   clear?(): void;
 }
@@ -59,6 +68,7 @@ export class LeaderControl {
   readonly #pace = new Pace();
   #isRunDue = true;
   #ticksSinceRun = 0;
+  #calmRuns = 0;
   #leaderSinceMs: number | null = null;
   #lastRunMs = 0;
   /** When this leader last resumed after a suspension. */
@@ -95,6 +105,7 @@ export class LeaderControl {
   /** Call this when the applied state has changed. */
   stateChanged(): void {
     this.#isRunDue = true;
+    this.#calmRuns = 0;
   }
 
   /** Updates who is reachable. Call this on each tick, even while another host is leader. */
@@ -107,7 +118,7 @@ export class LeaderControl {
   /** The stream to another host has opened or broken. */
   stream(id: NodeId, isOpen: boolean): void {
     this.#arrivals.stream(id, isOpen);
-    this.#isRunDue = true;
+    this.stateChanged();
   }
 
   /** Records that a relay has heard from an agent. For a joining agent, this counts as an open stream to the leader. */
@@ -116,18 +127,27 @@ export class LeaderControl {
     if (state.host(id)?.membership === 'joining') this.stream(id, true);
   }
 
-  /** Call this on every tick. Things that depend on time are checked every few ticks. */
-  tick(): void {
-    this.#ticksSinceRun++;
+  /** Call this on every tick, with the number of ticks that it stands for. What depends on time is checked every few ticks. */
+  tick(ticks: number): void {
+    this.#ticksSinceRun += ticks;
+    const isCalm = this.#calmRuns >= CALM.runs;
+    if (isCalm ? this.#ticksSinceRun * this.#options.tickMs >= CALM.pauseMs : this.restTicks <= 0)
+      this.#isRunDue = true;
+  }
+
+  /** Ticks until they need the next run, if nothing changes. */
+  get restTicks(): number {
+    if (this.#isRunDue) return 0;
+    if (this.#calmRuns >= CALM.runs) return Number.POSITIVE_INFINITY;
     const { controlTicks, tickMs } = this.#options;
     // With long ticks, the pause between two runs must not look like a suspension.
-    const isLate = (this.#ticksSinceRun + 1) * tickMs > CONTROL_OPTIONS.backWithinMs / 2;
-    if (this.#ticksSinceRun >= controlTicks || isLate) this.#isRunDue = true;
+    return Math.min(controlTicks, Math.floor(CONTROL_OPTIONS.backWithinMs / 2 / tickMs)) - this.#ticksSinceRun;
   }
 
   /** Call this when this host stops being leader. */
   stepDown(): void {
     this.#leaderSinceMs = null;
+    this.#calmRuns = 0;
     this.#confChangeIndex = 0;
     this.#conf = null;
     this.#transferTriedMs = null;
@@ -154,12 +174,26 @@ export class LeaderControl {
     if (wasSuspended && this.#leaderSinceMs !== null) this.#wokeMs = nowMs;
     if (wasSuspended || this.#leaderSinceMs === null) this.#leaderSinceMs = nowMs;
     this.relayed.look(state, nowMs);
+    this.#calmRuns++;
     const view = this.#view(state, consensus, this.#leaderSinceMs, nowMs, wallMs);
     const isAwaited = (id: NodeId): boolean => this.relayed.isAwaited(state, id, nowMs);
     for (const decision of this.#leases.plan(state, isAwaited)) this.#carryOut(decision, state, consensus, nowMs);
     for (const controller of this.#controllers) {
       for (const decision of controller.plan(state, nowMs, view)) this.#carryOut(decision, state, consensus, nowMs);
+      if (controller.isBusy === true) this.#calmRuns = Math.min(this.#calmRuns, CALM.runs - 1);
     }
+    if (this.#mayLoseHost(state, nowMs)) this.#calmRuns = 0;
+  }
+
+  /** Whether a host is missing, or may be so or lose its lease before the next run. */
+  #mayLoseHost(state: ClusterState, nowMs: number): boolean {
+    if (this.#isPaced(state)) return true;
+    for (const { id, reachable, restarting } of state.hosts()) {
+      const silentMs = id === this.#options.hostId ? 0 : nowMs - (this.#heard.at(id) ?? Number.NEGATIVE_INFINITY);
+      if (!reachable || restarting !== undefined || silentMs > SLEEP_MAX_MS) return true;
+      if (!this.#leases.lasts(state, id, 2 * SLEEP_MAX_MS)) return true;
+    }
+    return false;
   }
 
   /**
@@ -228,6 +262,7 @@ export class LeaderControl {
   }
 
   #carryOut(decision: Decision, state: ClusterState, consensus: Consensus, nowMs: number): void {
+    this.#calmRuns = 0;
     switch (decision.type) {
       case 'command':
         if (this.#ownProposals.mustWait(decision.key, decision.command, nowMs)) return;

@@ -36,6 +36,11 @@ export class LeaderLoss {
     this.#random = random;
   }
 
+  /** Whether a step is still to come. */
+  get isPending(): boolean {
+    return this.#lostLeader !== NONE;
+  }
+
   /** The stream to `peer` has broken. `leader` is the node that this host follows. */
   broke(peer: NodeId, leader: NodeId, nowMs: number): void {
     if (peer !== leader || peer === this.#lostLeader) return;

@@ -32,7 +32,7 @@ export interface LoopOptions extends CompactionOptions {
   readonly bootstrapPeers: readonly PeerAddress[];
   /** Length of a tick in ms. */
   readonly tickMs: number;
-  /** Ticks between a leader's heartbeats. */
+  /** Ticks between a leader's heartbeats, unless it rests (`rest.ts`). */
   readonly heartbeatTicks: number;
   /** Ticks without a leader before a campaign. Randomised up to twice this number. */
   readonly electionTicks: number;
@@ -56,6 +56,11 @@ export interface LoopOptions extends CompactionOptions {
    * lowers it.
    */
   readonly loadPerTick: number;
+  /**
+   * The workers also do the work that they would skip as needless, and log `host.workMissed` if it has an effect. The
+   * simulator sets it.
+   */
+  readonly checksSkips?: boolean;
   /**
    * Maximum number of hosts at which agents still follow the leader directly, without a relay. The same on all hosts;
    * the simulator lowers it.

@@ -30,13 +30,14 @@ export class Overload {
     return this.#isOn;
   }
 
-  tick(nowMs: number): void {
+  /** `ticks` is the number of ticks that this one stands for. */
+  tick(nowMs: number, ticks = 1): void {
     const gapMs = nowMs - (this.#lastMs ?? nowMs);
     this.#lastMs = nowMs;
-    // A gap of more than two ticks adds to the lateness, and a shorter one reduces it.
+    // A gap of more than twice the planned one adds to the lateness, and a shorter one reduces it.
     this.#lateMs = Math.min(
       LATE_MAX_MS,
-      Math.max(0, this.#lateMs + Math.min(LATE_PER_TICK_MAX_MS, gapMs - 2 * this.#tickMs)),
+      Math.max(0, this.#lateMs + Math.min(LATE_PER_TICK_MAX_MS, gapMs - 2 * ticks * this.#tickMs)),
     );
     const isOn = this.#isOn ? this.#lateMs > 0 : this.#lateMs >= OVERLOADED_MS;
     if (isOn === this.#isOn) return;

@@ -55,6 +55,11 @@ export class OwnProposals {
     return new Set(this.#inProgress.keys());
   }
 
+  /** Whether no command is in progress. */
+  get isIdle(): boolean {
+    return this.#inProgress.size === 0;
+  }
+
   get hasQueued(): boolean {
     return this.#queue.length > 0;
   }

@@ -38,11 +38,18 @@ export class QuorumView {
 
   /**
    * Updates the view. `leader` is the leader that this host or its relay hears from. If this host leads, it counts as a
-   * leader only while it hears from a quorum, so that no write goes into a log that nobody follows.
+   * leader only while it hears from a quorum, so that no write goes into a log that nobody follows. With slower heartbeats,
+   * it waits `extraTicks` longer.
    */
-  update(consensus: Pick<Consensus, 'leader' | 'isLeader' | 'applied'>, leader: NodeId, nowMs: number): void {
+  update(
+    consensus: Pick<Consensus, 'leader' | 'isLeader' | 'applied'>,
+    leader: NodeId,
+    nowMs: number,
+    extraTicks = 0,
+  ): void {
+    const sinceMs = nowMs - this.#electionMs - extraTicks * this.#options.tickMs;
     const hasQuorum = consensus.isLeader
-      ? this.#heard.quorum(consensus.applied.confState, this.#options.hostId, nowMs - this.#electionMs)
+      ? this.#heard.quorum(consensus.applied.confState, this.#options.hostId, sinceMs)
       : leader !== NONE;
     if (hasQuorum) this.#missingSinceMs = null;
     else this.#missingSinceMs ??= nowMs;

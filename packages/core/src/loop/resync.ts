@@ -55,6 +55,11 @@ export class ResyncSource {
     });
   }
 
+  /** Whether no host waits for this one's state. */
+  get isIdle(): boolean {
+    return this.#attempts.size === 0;
+  }
+
   acknowledged(from: NodeId, { index, next }: SnapshotAck): void {
     this.#sender.acknowledged(from, index, next, this.#nowMs);
   }
@@ -114,6 +119,11 @@ export class ResyncTarget {
 
   constructor(parts: ResyncParts) {
     this.#parts = parts;
+  }
+
+  /** Whether no resync is in progress. */
+  get isIdle(): boolean {
+    return this.#incoming === undefined && this.#doneRequestIndex === undefined;
   }
 
   /** The index after which it needs the log, if any. */

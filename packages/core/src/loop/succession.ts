@@ -27,6 +27,11 @@ export class Succession {
     this.#journal = journal;
   }
 
+  /** Whether no change of the leader is being prepared. */
+  isAtRest(nowMs: number): boolean {
+    return !this.loss.isPending && !this.handOver.isPending(nowMs) && this.slow.term === undefined;
+  }
+
   /**
    * Call this before Raft's own tick. `hasLateGrants` says whether the leader answers the renewals of this host's lease
    * late.

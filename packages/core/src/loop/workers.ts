@@ -65,6 +65,7 @@ export class Workers {
   #mayBeDue = true;
   readonly #hostId: number;
   #pauseTicks = 0;
+  #restTicks = 0;
   /** The value of `Turn.alone` at the last run. */
   #isAlone: boolean | undefined;
 
@@ -87,6 +88,11 @@ export class Workers {
   /** Whether no worker has an action in progress. */
   get areIdle(): boolean {
     return this.#active.every(({ worker }) => worker.isIdle);
+  }
+
+  /** Ticks until a worker needs a turn, if nothing changes. */
+  get restTicks(): number {
+    return this.#mayBeDue || this.#isStateNew ? 0 : this.#restTicks;
   }
 
   handle(input: DriverInput, nowMs: number): void {
@@ -114,12 +120,13 @@ export class Workers {
     this.find(StopOrderWorker).beginShutdown(nowMs);
   }
 
-  tick(): void {
-    this.#pauseTicks = Math.max(0, this.#pauseTicks - 1);
+  /** `passed` is the number of ticks that this one stands for. */
+  tick(passed: number): void {
+    this.#pauseTicks = Math.max(0, this.#pauseTicks - passed);
     this.#mayBeDue = true;
     for (const { ticks } of this.#active) {
-      ticks.sinceRun++;
-      ticks.quiet--;
+      ticks.sinceRun += passed;
+      ticks.quiet -= passed;
     }
   }
 
@@ -133,10 +140,6 @@ export class Workers {
 
   /** Runs the workers that are due. Call it only if {@link needsRun} says so. */
   run(turn: WholeTurn): void {
-    this.#pauseTicks = Math.min(
-      PAUSE.ticksMax,
-      Math.floor(turn.state.indexes.onHost(this.#hostId).size / PAUSE.vmsPerTick),
-    );
     this.#mayBeDue = false;
     const runsAll = this.#hasNewInput || this.#isStateNew || turn.alone !== this.#isAlone;
     if (this.#isStateNew) for (const { worker } of this.#active) worker.stateChanged();
@@ -145,7 +148,14 @@ export class Workers {
     this.#isAlone = turn.alone;
     // A worker runs if there is news for all, or its quiet ticks are over. Its run may wake an earlier worker, so
     // another pass may be due.
-    for (const { worker, ticks } of this.#active)
+    this.#restTicks = Number.POSITIVE_INFINITY;
+    for (const { worker, ticks } of this.#active) {
+      if (runsAll) ticks.hasNews = true;
       if ((runsAll || ticks.quiet <= 0) && worker.run(turn)) this.#mayBeDue = true;
+      if (ticks.isWaiting && ticks.quiet < this.#restTicks) this.#restTicks = ticks.quiet;
+    }
+    if (!this.#mayBeDue) return;
+    const vmCount = turn.state.indexes.onHost(this.#hostId).size;
+    this.#pauseTicks = Math.min(PAUSE.ticksMax, Math.floor(vmCount / PAUSE.vmsPerTick));
   }
 }

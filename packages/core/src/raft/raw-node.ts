@@ -115,14 +115,22 @@ export class RawNode {
   }
 
   /**
-   * Advances the node's clock by one tick. This may start a campaign, send heartbeats, check the quorum or abort a
-   * transfer.
+   * Advances the node's clock by `ticks`. This may start a campaign, send heartbeats, check the quorum or abort a
+   * transfer, each once. `heartbeatTick` replaces the option of that name for this call. A follower waits longer by the
+   * difference, so that a leader may be as late as with the usual heartbeats.
    */
-  tick(): void {
+  tick(ticks = 1, heartbeatTick = this.#state.config.heartbeatTick): void {
     const r = this.#state;
-    if (!r.clockTold) r.clock++;
-    if (r.role === 'leader') this.#tickLeader();
-    else this.#tickElection();
+    if (!r.clockTold) r.clock += ticks;
+    r.electionElapsed += ticks;
+    if (r.role === 'leader') this.#tickLeader(ticks, heartbeatTick);
+    else this.#tickElection(heartbeatTick - r.config.heartbeatTick);
+  }
+
+  /** Ticks since a leader's last heartbeat, or since a follower last heard from its leader. */
+  get silentTicks(): number {
+    const r = this.#state;
+    return r.role === 'leader' ? r.heartbeatElapsed : r.electionElapsed;
   }
 
   /**
@@ -141,31 +149,29 @@ export class RawNode {
     r.clock = Math.max(r.clock, now);
   }
 
-  #tickElection(): void {
+  #tickElection(extraTicks: number): void {
     const r = this.#state;
-    r.electionElapsed++;
-    if (r.promotable() && r.electionElapsed >= r.randomizedElectionTimeout && !r.hasPromised()) {
+    if (r.promotable() && r.electionElapsed >= r.randomizedElectionTimeout + extraTicks && !r.hasPromised()) {
       r.electionElapsed = 0;
       step(r, { type: 'MsgHup', from: r.id, to: r.id, term: 0 });
     }
   }
 
-  #tickLeader(): void {
+  #tickLeader(ticks: number, heartbeatTick: number): void {
     const r = this.#state;
-    r.heartbeatElapsed++;
-    r.electionElapsed++;
+    r.heartbeatElapsed += ticks;
     if (r.electionElapsed >= r.config.electionTick) {
       r.electionElapsed = 0;
+      // The followers get the whole time until the next check for their answers.
+      if (heartbeatTick > r.config.heartbeatTick) r.heartbeatElapsed = heartbeatTick;
       if (r.config.checkQuorum) step(r, { type: 'MsgCheckQuorum', from: r.id, to: r.id, term: 0 });
       if (r.role === 'leader' && r.leadTransferee !== NONE) {
         r.emit({ type: 'transfer', to: r.leadTransferee, step: 'aborted' });
         r.leadTransferee = NONE;
       }
     }
-    if (r.role === 'leader' && r.heartbeatElapsed >= r.config.heartbeatTick) {
-      r.heartbeatElapsed = 0;
+    if (r.role === 'leader' && r.heartbeatElapsed >= heartbeatTick)
       step(r, { type: 'MsgBeat', from: r.id, to: r.id, term: 0 });
-    }
   }
 
   /**

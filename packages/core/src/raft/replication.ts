@@ -79,6 +79,7 @@ export function probeAll(r: NodeState): void {
 
 /** Sends a heartbeat to every other member. */
 export function broadcastHeartbeat(r: NodeState): void {
+  r.heartbeatElapsed = 0;
   const context = r.reads.takeContext();
   for (const [to, progress] of r.tracker.direct) if (to !== r.id) sendHeartbeat(r, to, progress, context);
 }
@@ -89,9 +90,13 @@ export function broadcastHeartbeat(r: NodeState): void {
  */
 export function askVoters(r: NodeState): void {
   const context = r.reads.takeContext();
+  let reachesAll = true;
   for (const [to, progress] of r.tracker.direct) {
     if (to !== r.id && r.tracker.isVoter(to)) sendHeartbeat(r, to, progress, context);
+    else if (to !== r.id) reachesAll = false;
   }
+  // Such a round replaces the next regular one.
+  if (reachesAll) r.heartbeatElapsed = 0;
 }
 
 /**

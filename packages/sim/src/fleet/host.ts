@@ -79,6 +79,9 @@ export class FleetHost {
   #stored: StoredState;
   #daemon: Daemon | undefined;
   #daemonStarts = 0;
+  /** The number of the timer that brings the next tick, and the time for which the loop wants it. */
+  #tickTimers = 0;
+  #wantedTickMs = 0;
   /** The position in the log up to which the CPU cost of applying has been charged. */
   #charged = { index: 0, hostsVersion: 0 };
   /** The index at the last pass of the controllers, and the ticks since that pass. */
@@ -175,12 +178,16 @@ export class FleetHost {
     this.#daemon = daemon;
     // A real server has stored its state, and would not apply these entries again.
     this.#charged = { index: this.#stored.hardState.commit, hostsVersion: daemon.loop.state.hostsVersion };
-    const tick = (): void => {
-      if (this.#daemon !== daemon) return;
-      processor.after(tickMs, tick);
-      this.#tick(daemon.loop);
-    };
-    processor.after(1 + random.below(isServer ? tickMs : 1_400), tick);
+    this.#wantedTickMs = daemon.loop.nextTickMs;
+    this.#scheduleTick(daemon.loop, 1 + random.below(isServer ? tickMs : 1_400));
+  }
+
+  /** Replaces the scheduled tick. */
+  #scheduleTick(loop: HostLoop, delayMs: number): void {
+    const timer = ++this.#tickTimers;
+    this.processor.after(delayMs, () => {
+      if (this.loop === loop && timer === this.#tickTimers) this.#tick(loop);
+    });
   }
 
   /** Kills the daemon. With `power`, the host also drops off the network, so its peers see no closed connections. */
@@ -200,6 +207,7 @@ export class FleetHost {
   readonly #handle = (input: LoopInput): void => {
     const { loop, processor } = this;
     if (loop === undefined) return;
+    if (input.type !== 'tick' && loop.needsTick(processor.nowMs)) this.#tick(loop);
     if (input.type === 'received') this.lease.received(input.message);
     loop.clock(processor.nowMs);
     loop.handle(input);
@@ -238,7 +246,9 @@ export class FleetHost {
     this.lease.applied(index, processor.nowMs);
     if (this.lease.sinceMs === processor.nowMs) this.#parts.onLease(loop.state);
     if (index !== before && !loop.isUnderLoad) processor.defer(this.#flush);
-    const { wakeMs } = loop;
+    const { wakeMs, nextTickMs } = loop;
+    if (nextTickMs !== this.#wantedTickMs) this.#scheduleTick(loop, Math.max(0, nextTickMs - processor.nowMs));
+    this.#wantedTickMs = nextTickMs;
     if (wakeMs === null || this.#isWakeScheduled) return;
     this.#isWakeScheduled = true;
     processor.after(wakeMs, () => {

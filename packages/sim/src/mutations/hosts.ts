@@ -7,7 +7,7 @@ export const HOST_MUTATIONS: readonly Mutation[] = [
     'starts-what-is-elsewhere',
     'every host starts every VM',
     { budget: 10, workload: 'vms' },
-    { file: 'host/vm/reconcile', find: 'state.vmsOnHost(hostId)', replace: 'state.vms()' },
+    { file: 'host/vm/resting', find: 'state.vmsOnHost(hostId)', replace: 'state.vms()' },
     { find: '&& isExpectedOn(vm, hostId)', replace: '&& vm !== undefined' },
   ),
   bug(

@@ -50,6 +50,7 @@ import { RELAY_MUTATIONS } from './relays.ts';
 import { REPLICA_MUTATIONS } from './replicas.ts';
 import { REPLICATION_MUTATIONS } from './replication.ts';
 import { RESERVATION_MUTATIONS } from './reservations.ts';
+import { REST_MUTATIONS } from './rest.ts';
 import { RESTART_LEASE_MUTATIONS } from './restart-leases.ts';
 import { RESTART_MUTATIONS } from './restarts.ts';
 import { ROLLOUT_MUTATIONS } from './rollouts.ts';
@@ -118,6 +119,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...SHAPING_MUTATIONS,
   ...DIVERGENCE_MUTATIONS,
   ...LOAD_MUTATIONS,
+  ...REST_MUTATIONS,
   ...RELAY_MUTATIONS,
   ...OVERLOAD_MUTATIONS,
   ...DEVICE_MUTATIONS,

@@ -10,6 +10,7 @@ import { type VmSpecInput, vmSpecSchema } from '@n3x/core/model/vm/vm';
 import { VmOnceChecker } from '../checkers/vm-once.ts';
 import { STEADY } from '../profiles/profile.ts';
 import { SIMULATED_FACTS } from '../world/host-facts.ts';
+import { Observers, type WorldObserver } from '../world/observer.ts';
 import { SharedCodec } from '../world/shared-codec.ts';
 import type { World } from '../world/world.ts';
 import { calmWorld } from './calm-world.ts';
@@ -61,11 +62,12 @@ export function buildCluster(
   voters: 3 | 5,
   commands: readonly Command[],
   snapshots?: 'instant',
+  observers: readonly WorldObserver[] = [],
 ): World {
   const world = calmWorld({
     random,
     driver: STEADY,
-    observer: new VmOnceChecker(true),
+    observer: new Observers([new VmOnceChecker(true), ...observers]),
     tampering: {},
     stateCodec: new SharedCodec(),
     cluster: { voters, replaceAfterSeconds: 60 },

@@ -86,7 +86,7 @@ export function attachPorts(host: SimulatedHost, parts: HostParts<SimulatedHost>
     system,
     client: run.client,
     journal: {
-      log: () => undefined,
+      log: (_level, event, fields) => observer.logged?.(host, event, fields),
       fatal: run.fatal,
     },
     random: random.fork(`boot/${boot}`),

@@ -128,6 +128,10 @@ export interface WorldObserver {
   sending?(host: ObservedHost, to: NodeId, message: PeerMessage): void;
   /** An input and all its consequences were processed. `status` is the loop's new state. */
   settled?(host: ObservedHost, status: LoopStatus): void;
+  /** The loop has processed a tick. */
+  ticked?(host: ObservedHost): void;
+  /** The loop has written an event to its journal. */
+  logged?(host: ObservedHost, event: string, fields: object | undefined): void;
   /** The process of a VM begins or ends on this machine, with or without a daemon. */
   vm?(host: ObservedHost, uid: string, runs: boolean): void;
   /** The fencing watchdog freezes a guest or a live migration pauses it, or the guest continues after that. */
@@ -193,6 +197,8 @@ export class Observers implements Required<WorldObserver> {
   readonly #writing: readonly ObserverWith<'writing'>[];
   readonly #sending: readonly ObserverWith<'sending'>[];
   readonly #settled: readonly ObserverWith<'settled'>[];
+  readonly #ticked: readonly ObserverWith<'ticked'>[];
+  readonly #logged: readonly ObserverWith<'logged'>[];
   readonly #vm: readonly ObserverWith<'vm'>[];
   readonly #frozen: readonly ObserverWith<'frozen'>[];
   readonly #acting: readonly ObserverWith<'acting'>[];
@@ -213,6 +219,8 @@ export class Observers implements Required<WorldObserver> {
     this.#writing = implementing(list, 'writing');
     this.#sending = implementing(list, 'sending');
     this.#settled = implementing(list, 'settled');
+    this.#ticked = implementing(list, 'ticked');
+    this.#logged = implementing(list, 'logged');
     this.#vm = implementing(list, 'vm');
     this.#frozen = implementing(list, 'frozen');
     this.#acting = implementing(list, 'acting');
@@ -252,6 +260,14 @@ export class Observers implements Required<WorldObserver> {
 
   settled(host: ObservedHost, status: LoopStatus): void {
     for (const observer of this.#settled) observer.settled(host, status);
+  }
+
+  ticked(host: ObservedHost): void {
+    for (const observer of this.#ticked) observer.ticked(host);
+  }
+
+  logged(host: ObservedHost, event: string, fields: object | undefined): void {
+    for (const observer of this.#logged) observer.logged(host, event, fields);
   }
 
   vm(host: ObservedHost, uid: string, runs: boolean): void {

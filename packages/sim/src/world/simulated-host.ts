@@ -60,6 +60,8 @@ export class SimulatedHost implements ObservedHost {
   #loop: HostLoop | undefined;
   /** The loop with a scheduled wake-up. */
   #loopAwaitingWake: HostLoop | undefined;
+  /** The scheduled tick, with its time on the host's clock. */
+  #nextTick: { readonly atMs: number } | undefined;
   #isDaemonRunning = false;
   #boots = 0;
   /** The fatal event that the loop has reported, if any. */
@@ -290,7 +292,7 @@ export class SimulatedHost implements ObservedHost {
     this.#mustStayDown = false;
     if (this.#isDaemonRunning || this.#isRetired || this.#isDisabled) return;
     this.orderly.forget();
-    const { timeline, stateCodec, observer, tampering } = this.#parts;
+    const { stateCodec, observer, tampering } = this.#parts;
     const loaded = this.disk.load();
     if (!loaded.ok) {
       this.#parts.onRefused(this, loaded.error);
@@ -318,6 +320,7 @@ export class SimulatedHost implements ObservedHost {
     const fencedUntilMs = this.fence.deadlineMs;
     const options: LoopOptions = {
       ...DEFAULT_LOOP_OPTIONS,
+      checksSkips: true,
       ...(fencedUntilMs === undefined ? {} : { fencedUntilMs }),
       ...this.#parts.loop,
       hostId: this.#id,
@@ -335,15 +338,28 @@ export class SimulatedHost implements ObservedHost {
     if (this.#loop === undefined) return;
     const addresses = [`/memory/${this.name}`];
     deliver({ type: 'hostInfo', addresses, settings: this.#parts.settings, facts: this.facts });
-    const tick = (): void => {
-      if (!alive()) return;
-      if (!this.isStalled) {
-        this.stalledAtMs = undefined;
-        deliver({ type: 'tick', nowMs: this.clock.nowMs, wallMs: this.clock.wallMs });
-      }
-      timeline.after(this.clock.trueMs(DEFAULT_LOOP_OPTIONS.tickMs), tick);
-    };
-    tick();
+    if (alive()) this.#onTickTimer();
+  }
+
+  #onTickTimer(): void {
+    // A tick that is stalled or dropped is tried again. Otherwise the loop says when it wants the next.
+    this.#scheduleTick(this.clock.nowMs + DEFAULT_LOOP_OPTIONS.tickMs);
+    if (!this.isStalled) this.input(this.#tick());
+  }
+
+  #tick(): LoopInput {
+    this.stalledAtMs = undefined;
+    return { type: 'tick', nowMs: this.clock.nowMs, wallMs: this.clock.wallMs };
+  }
+
+  /** Replaces the scheduled tick. `atMs` is on the host's clock. */
+  #scheduleTick(atMs: number): void {
+    if (this.#nextTick?.atMs === atMs) return;
+    const tick = { atMs };
+    this.#nextTick = tick;
+    this.#parts.timeline.after(this.clock.trueMs(atMs - this.clock.nowMs), () => {
+      if (this.#nextTick === tick) this.#onTickTimer();
+    });
   }
 
   /** Restarts the machine at once, with the effects of a power cut. Its VMs end. */
@@ -386,6 +402,7 @@ export class SimulatedHost implements ObservedHost {
     }
     this.#isDaemonRunning = false;
     this.#loop = undefined;
+    this.#nextTick = undefined;
     this.#inbox.clear();
     this.disk.crash(kind);
     this.#parts.network.detach(this.#id, kind);
@@ -471,14 +488,20 @@ export class SimulatedHost implements ObservedHost {
 
   /** Lets the loop handle one input, and then runs the checks and observers. */
   #handleInput(input: LoopInput): void {
+    if (input.type !== 'tick' && this.#loop?.needsTick(this.clock.nowMs) === true) this.#handleInput(this.#tick());
     const loop = this.#loop;
     if (loop === undefined) return;
     try {
+      const wantedMs = loop.nextTickMs;
       loop.clock(this.clock.nowMs);
       loop.handle(input);
       loop.flush();
-      if (input.type === 'tick') this.#clients.checkDeadlines(input.nowMs);
-      const { wakeMs } = loop;
+      if (input.type === 'tick') {
+        this.#clients.checkDeadlines(input.nowMs);
+        this.#parts.observer.ticked?.(this);
+      }
+      const { wakeMs, nextTickMs } = loop;
+      if (nextTickMs !== wantedMs) this.#scheduleTick(nextTickMs);
       if (wakeMs !== null && this.#loopAwaitingWake !== loop) this.#scheduleWake(loop, wakeMs);
       if (this.#fatal === undefined) this.#parts.observer.settled?.(this, loop.status);
     } catch (error) {

@@ -28,6 +28,7 @@ export class ImageWorker extends Worker<'images', ImageAction> {
   #found: readonly ObservedImage[] | null = null;
   protected override readonly schedule: Schedule = {
     needs: 'images',
+    settles: true,
     revision: (state) => state.table('image').version + state.table('snapshot').version,
   };
 
@@ -70,10 +71,6 @@ export class ImageWorker extends Worker<'images', ImageAction> {
     return this.#found !== null && ownMarks(state, this.host.id) !== undefined;
   }
 
-  protected override isSettled(state: ClusterState): boolean {
-    return state.table('image').size === 0 && (this.#found ?? []).length === 0;
-  }
-
   protected reconcile({ state, nowMs }: Turn): void {
     const { id: hostId, ports } = this.host;
     const marks = ownMarks(state, hostId);
@@ -92,6 +89,7 @@ export class ImageWorker extends Worker<'images', ImageAction> {
       progress: new Map([...this.#progress].map(([id, { reported }]) => [id, reported])),
       trouble: (id, action) => {
         const trouble = this.#attempts.of(id, action);
+        if (trouble !== undefined && nowMs < trouble.notBeforeMs) this.runAgain();
         return trouble && { ...trouble, isDue: nowMs >= trouble.notBeforeMs };
       },
     });
@@ -102,6 +100,7 @@ export class ImageWorker extends Worker<'images', ImageAction> {
       this.begin(ports.images, action);
     }
     this.#successes.forget((_, { notBeforeMs }) => nowMs >= notBeforeMs);
+    if (this.#successes.size > 0) this.runAgain();
     this.#attempts.forget((id) => !observed.has(id) && imageFor(state, hostId, id) === undefined);
   }
 }

@@ -40,6 +40,7 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
   protected override readonly schedule: Schedule = {
     needs: 'netboot',
     runsAlways: true,
+    settles: true,
     revision: (state) => state.table('bootimage').version + state.table('install').version,
   };
   /** The last build of each root. */
@@ -66,6 +67,7 @@ export class NetbootWorker extends Worker<'netboot', NetbootAction, WholeTurn> {
     const self = state.host(this.host.id);
     const images = [...state.table('bootimage').all()];
     const installs = [...state.table('install').all()].filter((one) => one.hostId === self?.id && isInstalling(one));
+    if (images.length + installs.length > 0) this.runAgain();
     const isServer = self !== undefined && isBootServer(self);
     // A boot server needs the systems of hosts that boot from the network (they have a `toplevel`), and each installer
     // while unknown machines may get it.

@@ -61,6 +61,16 @@ export class ShapingWorker extends Worker<'shaping', ShapingAction> {
     }
   }
 
+  protected override isSettled(state: ClusterState): boolean {
+    return state.host(this.host.id)?.shape === undefined;
+  }
+
+  /** A settled worker still notes the time, because an order counts from it. */
+  override run(turn: Turn): boolean {
+    if (turn.current && this.isIdle && this.isSettled(turn.state)) this.#ranMs = turn.nowMs;
+    return super.run(turn);
+  }
+
   protected reconcile({ state, nowMs }: Turn): void {
     if (this.running.size > 0) return;
     const shape = state.host(this.host.id)?.shape;

@@ -24,6 +24,7 @@ export class SnapshotWorker extends Worker<'snapshots', SnapshotAction> {
   #observed: ReadonlyMap<string, ObservedSnapshot> = new Map();
   protected override readonly schedule: Schedule = {
     needs: 'snapshots',
+    settles: true,
     revision: (state) => state.table('snapshot').version,
   };
 
@@ -77,6 +78,7 @@ export class SnapshotWorker extends Worker<'snapshots', SnapshotAction> {
       wrongDisk: (uid) => wrongDiskProblem(disks, uid),
       trouble: (id) => {
         const trouble = this.#attempts.get(id);
+        if (trouble !== undefined && nowMs < trouble.notBeforeMs) this.runAgain();
         return trouble && { ...trouble, isDue: nowMs >= trouble.notBeforeMs };
       },
     });

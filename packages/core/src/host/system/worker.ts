@@ -12,7 +12,7 @@ import type { Rollout } from '../../model/rollout/rollout.ts';
 import type { DriverInput } from '../../ports/driver-input.ts';
 import type { ObservedSystem, SystemAction, SystemOutcome } from '../../ports/system.ts';
 import { Attempts } from '../attempts.ts';
-import { type WholeTurn, Worker } from '../worker.ts';
+import { type Schedule, type WholeTurn, Worker } from '../worker.ts';
 import { nextSystemStep, type SystemStep } from './system-change.ts';
 
 /** The minimum and maximum back-off in ms after a failed action other than a build. */
@@ -37,6 +37,7 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
   readonly #failed = new Attempts<{ readonly outcome: SystemOutcome & { ok: false } }>(RETRY);
   /** The failed builds for one rollout. */
   readonly #builds = new Attempts<object>(REBUILD);
+  protected override readonly schedule: Schedule = { settles: true };
 
   override handle(input: DriverInput, nowMs: number): void {
     if (input.type === 'systemDone') this.#done(input.token, input.outcome, nowMs);
@@ -67,7 +68,9 @@ export class SystemWorker extends Worker<'system', SystemAction, WholeTurn> {
     if (this.#system === undefined) return;
     this.#cancelUnwantedBuild(state);
     const step = nextSystemStep(state, this.host.id, this.#system);
-    if (step === undefined || !this.#mayTakeNow(step)) return;
+    if (step === undefined) return;
+    this.runAgain();
+    if (!this.#mayTakeNow(step)) return;
     if (step.type === 'report') this.#report(step.rollout, step.report);
     else if (step.action.type !== 'activate' || !awaitsLease(state, this.host.id, lease))
       this.#perform(state, step, nowMs);

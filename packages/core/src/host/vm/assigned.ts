@@ -45,7 +45,13 @@ const PHASELESS_ACTIONS: ReadonlySet<DriverAction['type']> = new Set([
   'keep',
 ]);
 
-/** With this many actions in progress, new VMs wait for their first build: even a queued build has files to poll. */
+/**
+ * New VMs wait for their first build while `max` builds and starts are younger than `forMs`. Otherwise all VMs of a batch
+ * would share the processors, and none would run before the last is built. Slower actions wait for something else, and
+ * hold up nothing.
+ */
+export const FRESH_ACTIONS = { max: 8, forMs: 2_000 };
+/** They also wait with this many actions of any age in progress. */
 export const ACTIONS_MAX = 256;
 /** The same limit for VMs from flakes, which would only queue for Nix. It is the highest allowed `nix.max_builds`. */
 const FLAKE_ACTIONS_MAX = 64;
@@ -109,8 +115,10 @@ function advance(pass: Pass, vm: Vm, assignment: Assignment, found: ObservedVm |
 
 /** Whether a new VM must wait for its first build, because the host has too many actions. */
 function isThrottled({ input, result }: Pass, vm: Vm): boolean {
-  const limit = vm.spec.source.kind === 'flake' ? FLAKE_ACTIONS_MAX : ACTIONS_MAX;
-  return input.inFlight.size + result.actions.length >= limit && isUntouched(vm);
+  if (!isUntouched(vm)) return false;
+  const added = result.actions.length;
+  if (vm.spec.source.kind === 'flake') return input.inFlight.size + added >= FLAKE_ACTIONS_MAX;
+  return input.inFlight.size + added >= ACTIONS_MAX || (input.freshActions ?? 0) + added >= FRESH_ACTIONS.max;
 }
 
 /** Whether a VM should run, and no host has done anything for it yet. */

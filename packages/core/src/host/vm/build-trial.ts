@@ -31,7 +31,7 @@ const UNIT_REPORT_GRACE_MS = 150_000;
 
 const NO_VERDICT: VerdictField = {};
 
-function isOnTrial(vm: Vm): boolean {
+export function isOnTrial(vm: Vm): boolean {
   return vm.revision !== undefined && vm.revision.state !== 'ready';
 }
 

@@ -41,6 +41,8 @@ export interface ReconcileInput extends Clocks, Builder, CpuHost {
   readonly observed: readonly ObservedVm[];
   /** Actions in progress, by VM name. */
   readonly inFlight: ReadonlyMap<string, DriverAction>;
+  /** How many of them are builds or starts that have just begun; see `FRESH_ACTIONS`. */
+  readonly freshActions?: number;
   readonly volumes: VolumeView;
   /** The mirrors of this host, by name. Absent before their first observation. */
   readonly mirrors?: ReadonlyMap<string, ObservedMirror> | undefined;

@@ -12,18 +12,18 @@
  * The rules for one VM are in `want.ts`, and the memory of attempts is in `backoff.ts`.
  */
 
-import { reconcileAssigned } from './assigned.ts';
 import { reportGuestsCompared } from './awaited-hosts.ts';
 import { reconcileIncoming } from './incoming.ts';
 import { reconcileObserved } from './orphans.ts';
 import { beginPass, type ReconcileInput, type Reconciliation } from './pass.ts';
+import { RestingVms } from './resting.ts';
 import { unwantedBuilds } from './unwanted-builds.ts';
 
-/** Runs one reconciliation for one host. */
-export function reconcile(input: ReconcileInput): Reconciliation {
+/** Runs one reconciliation for one host. `resting` knows from earlier ones which VMs may be skipped. */
+export function reconcile(input: ReconcileInput, resting = new RestingVms()): Reconciliation {
   const { state, hostId, observed, inFlight } = input;
   const pass = beginPass(input);
-  for (const vm of state.vmsOnHost(hostId)) reconcileAssigned(pass, vm);
+  resting.reconcile(pass);
   for (const vm of state.vmsMovingTo(hostId)) reconcileIncoming(pass, vm);
   for (const found of observed) reconcileObserved(pass, found);
   // Report the changes that a recovery has lost, once the host is sure of them.

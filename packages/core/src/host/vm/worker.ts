@@ -25,13 +25,16 @@ import { keptPaths } from '../networks/paths.ts';
 import { NetworkWorker } from '../networks/worker.ts';
 import { unrecordedOn } from '../volumes/guest-volumes.ts';
 import { VolumeWorker } from '../volumes/worker.ts';
-import { type FindWorker, type Schedule, type WholeTurn, Worker, type WorkerHost } from '../worker.ts';
+import { type FindWorker, type Schedule, type WholeTurn, WORK_MISSED, Worker, type WorkerHost } from '../worker.ts';
+import { FRESH_ACTIONS } from './assigned.ts';
 import { Backoff } from './backoff.ts';
 import { unmanagedGuests } from './claims.ts';
 import { deviceReleases } from './devices.ts';
 import { isLookup, Lookups } from './lookups.ts';
 import { OrderWaits } from './order-waits.ts';
+import type { Reconciliation } from './pass.ts';
 import { reconcile } from './reconcile.ts';
+import { RestingVms } from './resting.ts';
 import { type HostSelf, selfReport } from './self-report.ts';
 import { keptSources } from './sources.ts';
 import { StopDelay } from './stop-delay.ts';
@@ -105,6 +108,9 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   readonly #stopDelay = new StopDelay();
   readonly #lookups = new Lookups();
   readonly #orderWaits = new OrderWaits();
+  readonly #resting = new RestingVms(this.host.checksSkips);
+  /** When each build and start began. */
+  readonly #beganMs = new WeakMap<DriverAction, number>();
   /** Builds that the driver was told to cancel. */
   readonly #cancelled = new WeakSet<DriverAction>();
   #observed: readonly ObservedVm[] | null = null;
@@ -113,7 +119,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   #thawing = new Map<string, number>();
   #freezeWaits: ReadonlyMap<string, number> = new Map();
   #ranHere: ReadonlySet<string> = new Set();
-  protected override readonly schedule: Schedule = { runsAlone: true };
+  protected override readonly schedule: Schedule = { runsAlone: true, settles: true };
   #watched: readonly Watched[] = [];
   /** A cache, because most VMs stay the same when one changes. */
   readonly #driverVms = new WeakMap<Vm, DriverVm>();
@@ -190,15 +196,20 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     if (current) this.#reportHost(state, observed, lease, wallMs);
     this.#watch(state);
     if (current) this.#keepSources(state, nowMs);
+    if (this.#lastKeepSources !== undefined) this.runAgain(this.#lastKeepSources.atMs + KEEP_SOURCES_MS);
     if (current) this.#lookUp(state, isLeader, nowMs);
-    if (this.#observed === null || observed === null) return;
-    const result = reconcile({
+    if (this.#observed === null || observed === null) {
+      this.runAgain();
+      return;
+    }
+    const input = {
       state,
       hostId: this.host.id,
       observed,
       facts: this.#hostInfo?.facts,
       configured: this.#hostInfo?.facts.sources,
       inFlight: this.#inFlight(),
+      freshActions: this.#countFreshActions(nowMs),
       backoff: this.#backoff,
       volumes: this.#volumes,
       mirrors: this.#mirrors.observed,
@@ -214,21 +225,25 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       stopWaits: this.#orderWaits.stopWaits,
       freezeWaits: this.#freezeWaits,
       ranHere: this.#ranHere,
-    });
+    };
+    const result = reconcile(input, this.#resting);
+    for (const vm of this.#resting.missed) this.host.ports.journal.log('warn', WORK_MISSED, { vm });
+    const isTimeless = lease.problem === null && this.#isTimeless(state, observed, result);
+    this.runAgain(isTimeless ? this.#resting.nextFullPassMs : undefined);
     const { actions, thaw, reports, removed, built, live, dataFound, ports, sources, unwanted } = result;
     this.#orderWaits.remember(result, state, this.host.id, observed);
     if (result.freezeWaits.length + this.#freezeWaits.size > 0) this.#freezeWaits = new Map(result.freezeWaits);
     if (result.ranHere.length + this.#ranHere.size > 0) this.#ranHere = new Set(result.ranHere);
     this.#thaw(thaw, lease.untilMs);
     if (!current) {
-      for (const action of actions) if (needsNoQuorum(state, action, this.#observed)) this.#perform(action);
+      for (const action of actions) if (needsNoQuorum(state, action, this.#observed)) this.#perform(action, nowMs);
       return;
     }
     const found = this.#observed;
     this.#backoff.keep({ has: (name) => state.vm(name) !== undefined || found.some((vm) => vm.name === name) });
     for (const name of unwanted) this.#cancel((action) => vmNameOf(action) === name && !isLookup(action));
     const delayContext = { state, observed: this.#observed, nowMs, sentIndex: this.#networks.sentIndex };
-    for (const action of this.#stopDelay.due(actions, delayContext)) this.#perform(action);
+    for (const action of this.#stopDelay.due(actions, delayContext)) this.#perform(action, nowMs);
     this.#releaseDevices(state, this.#observed);
     for (let at = 0; at < reports.length; at += REPORTS_PER_COMMAND) {
       const part = reports.slice(at, at + REPORTS_PER_COMMAND);
@@ -238,6 +253,22 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       this.host.offer(`${command.type}/${command.uid}`, command);
     }
     for (const command of result.compared) this.host.offer(command.type, command);
+  }
+
+  /** Whether time alone brings no work: no VM waits for it, none arrives, and none is left over. */
+  #isTimeless(state: ClusterState, observed: readonly ObservedVm[], { actions }: Reconciliation): boolean {
+    const { id } = this.host;
+    if (!this.#resting.areAllTimeless || actions.length + state.indexes.lookups.size > 0) return false;
+    if ([...state.vmsMovingTo(id)].length > 0) return false;
+    const here = state.indexes.onHost(id);
+    return observed.every(({ name, managed }) => managed === undefined || here.has(name));
+  }
+
+  #countFreshActions(nowMs: number): number {
+    let count = 0;
+    for (const action of this.running.values())
+      if (nowMs - (this.#beganMs.get(action) ?? Number.NEGATIVE_INFINITY) < FRESH_ACTIONS.forMs) count++;
+    return count;
   }
 
   /** The actions on this host's own VMs, by name. */
@@ -286,7 +317,8 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     }
   }
 
-  #perform(action: DriverAction): void {
+  #perform(action: DriverAction, nowMs: number): void {
+    if (action.type === 'build' || action.type === 'start') this.#beganMs.set(action, nowMs);
     this.host.ports.journal.log('info', 'host.action', { vm: vmNameOf(action), action: action.type });
     if (action.type === 'stop' && action.crashed !== undefined && !isOrderly(action.crashed))
       this.host.ports.journal.log('warn', 'host.guestCrashed', { vm: action.name, runState: action.crashed });

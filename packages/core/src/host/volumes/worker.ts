@@ -63,7 +63,7 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
   #guests: readonly ObservedVm[] | null = null;
   #foreignCount: number | null = null;
   /** Without a quorum, the worker only observes the volumes, which restarting VMs need. */
-  protected override readonly schedule: Schedule = { runsAlone: true };
+  protected override readonly schedule: Schedule = { runsAlone: true, settles: true };
 
   get observed(): ReadonlyMap<string, ObservedVolume> | null {
     return this.#observed;
@@ -188,15 +188,21 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
        * An action waits for a running one (but a `discard` may abort a `copyToPool`), and for its back-off. A removal
        * also waits while a guest uses the volume.
        */
-      isBusy: (uid, action) =>
-        (running.has(uid) && !(action.type === 'discard' && running.get(uid)?.type === 'copyToPool')) ||
-        (action.type === 'remove' && this.#isInUse(state, uid)) ||
-        [this.#attempts, this.#successes].some((one) => one.isWaiting(uid, purposeOf(action), nowMs)),
+      isBusy: (uid, action) => {
+        this.runAgain();
+        return (
+          (running.has(uid) && !(action.type === 'discard' && running.get(uid)?.type === 'copyToPool')) ||
+          (action.type === 'remove' && this.#isInUse(state, uid)) ||
+          [this.#attempts, this.#successes].some((one) => one.isWaiting(uid, purposeOf(action), nowMs))
+        );
+      },
       failure: (uid) => this.failure(uid),
       failureOf: (action) => this.#attempts.of(action.volume.uid, purposeOf(action))?.failure,
       trouble: (uid, move) => this.#attempts.of(uid, `copy/${move}`),
-      mayReportProgress: (uid) =>
-        nowMs - (this.#progressReportedMs.get(uid) ?? Number.NEGATIVE_INFINITY) >= PROGRESS_REPORT_MS,
+      mayReportProgress: (uid) => {
+        this.runAgain();
+        return nowMs - (this.#progressReportedMs.get(uid) ?? Number.NEGATIVE_INFINITY) >= PROGRESS_REPORT_MS;
+      },
       mayReport: (uid, change, sizeMib) => this.#mayReport(uid, change, sizeMib, nowMs),
     });
     for (const action of actions) {
@@ -212,6 +218,7 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
     }
     const busy = this.lanes(({ volume }) => volume.uid);
     this.#successes.forget((uid, { notBeforeMs }) => !busy.has(uid) && nowMs >= notBeforeMs);
+    if (this.#successes.size > 0) this.runAgain();
     this.#forgetGoneVolumes(state);
   }
 
@@ -223,9 +230,10 @@ export class VolumeWorker extends Worker<'volumes', VolumeAction> implements Vol
   }
 
   #mayReport(uid: string, change: number, sizeMib: number, nowMs: number): boolean {
-    const sinceMs = nowMs - (this.#reportedMs.get(uid) ?? Number.NEGATIVE_INFINITY);
-    if (sinceMs >= REPORT_LATE_MS) return true;
-    return sinceMs >= REPORT_MS && change >= sizeMib * 1_048_576 * REPORT_MIN_FRACTION;
+    const isLarge = change >= sizeMib * 1_048_576 * REPORT_MIN_FRACTION;
+    const dueMs = (this.#reportedMs.get(uid) ?? Number.NEGATIVE_INFINITY) + (isLarge ? REPORT_MS : REPORT_LATE_MS);
+    this.runAgain(dueMs);
+    return nowMs >= dueMs;
   }
 
   #forgetGoneVolumes(state: ClusterState): void {
