@@ -44,6 +44,8 @@ import { needsNoQuorum } from './without-quorum.ts';
 
 /** Time in ms after which the driver is told again which sources to keep, and retries a failed copy. */
 const KEEP_SOURCES_MS = 60_000;
+/** Maximum time in ms between two runs that counts towards the wait for a freeze. A stalled daemon observes nothing. */
+const FREEZE_WAIT_STEP_MS = 5_000;
 /** Maximum number of foreign microVMs that are reported. */
 const FOREIGN_VMS_MAX = 64;
 /** Maximum number of VMs in one report. */
@@ -118,6 +120,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
   /** For each VM that is still frozen: the end of the lease with which the driver was last asked to thaw it. */
   #thawing = new Map<string, number>();
   #freezeWaits: ReadonlyMap<string, number> = new Map();
+  #lastPassMs = 0;
   #ranHere: ReadonlySet<string> = new Set();
   protected override readonly schedule: Schedule = { runsAlone: true, settles: true };
   #watched: readonly Watched[] = [];
@@ -202,6 +205,7 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
       this.runAgain();
       return;
     }
+    this.#discountStall(nowMs);
     const input = {
       state,
       hostId: this.host.id,
@@ -262,6 +266,13 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
     if ([...state.vmsMovingTo(id)].length > 0) return false;
     const here = state.indexes.onHost(id);
     return observed.every(({ name, managed }) => managed === undefined || here.has(name));
+  }
+
+  #discountStall(nowMs: number): void {
+    const stalledMs = nowMs - this.#lastPassMs - FREEZE_WAIT_STEP_MS;
+    this.#lastPassMs = nowMs;
+    if (stalledMs > 0 && this.#freezeWaits.size > 0)
+      this.#freezeWaits = new Map([...this.#freezeWaits].map(([name, sinceMs]) => [name, sinceMs + stalledMs]));
   }
 
   #countFreshActions(nowMs: number): number {
