@@ -8,7 +8,7 @@ t.test('VMs start in their order and stop in reverse, through power cuts, shutdo
   holds(
     t,
     'start-order',
-    ['blackouts', 'power-offs', 'one-by-one', 'shutdowns', 'crashing', 'calm'],
+    ['blackouts', 'power-offs', 'one-by-one', 'shutdowns', 'crashing', 'calm', 'shutdowns', 'shutdowns'],
     { orderedStarts: 20, lateStarts: 1, orderedStops: 1, orderedShutdowns: 1 },
     120_000,
   );

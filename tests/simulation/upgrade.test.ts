@@ -11,7 +11,7 @@ const RUNS = [
   ['copies', 21, 'startsWithMovedData'],
   ['rollouts', 13, 'hostsUpdated'],
   ['attaching', 25, 'startsWithData'],
-  ['moves', 16, 'vmMoves'],
+  ['moves', 17, 'vmMoves'],
   ['access', 1, 'logins'],
   ['own-data', 1, 'startsWithFiles'],
 ] as const;
