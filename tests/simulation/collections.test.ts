@@ -43,5 +43,5 @@ t.test('a plan changes nothing, a failed apply leaves no trace, and a second app
 
 t.test('racing applies do what they have shown, or nothing', async (t) => {
   const least = { applies: 30, outdatedPlans: 10, appliesTakenBack: 1, pruned: 10, volumesApplied: 5 };
-  holds(t, 'collections', ['calm', 'default', 'flaky', 'calm', 'default'], least);
+  holds(t, 'collections', ['calm', 'default', 'flaky', 'calm', 'default', 'calm', 'calm'], least);
 });
