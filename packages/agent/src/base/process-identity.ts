@@ -28,9 +28,12 @@ export interface ProcessStat {
   readonly startTicks: string;
 }
 
+let ownBootId: string | undefined;
+
 /** Id of the host's current boot. */
 export async function readBootId(): Promise<string> {
-  return (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
+  ownBootId ??= (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
+  return ownBootId;
 }
 
 /** Reads the process with this pid. Returns undefined when it does not exist, or is a zombie. */

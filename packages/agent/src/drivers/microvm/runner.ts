@@ -21,8 +21,20 @@ export interface RunnerFacts {
   readonly pciDevices: readonly string[];
 }
 
+/** The facts of runners in the Nix store, which never change. One start asks for them many times. */
+const knownFacts = new Map<string, RunnerFacts>();
+const KNOWN_MAX = 1024;
+
 /** Reads a runner's facts. Missing files count as empty. */
 export async function readRunner(runner: string): Promise<RunnerFacts> {
+  const facts = knownFacts.get(runner) ?? (await readFacts(runner));
+  if (knownFacts.size >= KNOWN_MAX) knownFacts.clear();
+  // Without a hypervisor, the runner may only be missing for now.
+  if (runner.startsWith('/nix/store/') && facts.hypervisor !== undefined) knownFacts.set(runner, facts);
+  return facts;
+}
+
+async function readFacts(runner: string): Promise<RunnerFacts> {
   const lines = async (file: string): Promise<string[]> => {
     const text = await readStored(join(runner, 'share/microvm', file));
     return text.split('\n').filter((line) => line !== '');

@@ -331,7 +331,7 @@ export class VmActions {
     const { vm, restarts, incoming } = action;
     const { layout, supervisorOf, transfers, volumes, switches } = this.#context;
     const marker = await layout.managed(vm.name, vm.uid);
-    if ((await supervisorOf(marker).inspect(vm.name, marker)) !== undefined) {
+    if ((await supervisorOf(marker).look(vm.name, marker)) !== undefined) {
       if (marker.run?.restarts !== restarts) {
         throw new DriverFailure('StillRunning', `${vm.name} is still running from before the requested restart`, true);
       }

@@ -2,7 +2,7 @@
  * Decides which VMs of a host need a look. The kernel says when a VM's process ends or its files change, and each look
  * says when the next one is due without that.
  */
-import { KernelEvents } from '../../base/kernel-events.ts';
+import { HOST_EVENTS, KernelEvents } from '../../base/kernel-events.ts';
 import { DEEP_REST_MS, type Look, Sleepers } from '../../base/sleepers.ts';
 import type { Layout } from '../microvm/layout.ts';
 
@@ -22,9 +22,8 @@ export interface VmWatchOptions<Found> {
 
 export class VmWatch<Found> {
   readonly #options: VmWatchOptions<Found>;
+  /** For the VMs' disk. If that hangs, it hides no crash and no freeze. */
   readonly #files = new KernelEvents();
-  /** Apart from the files, so that a hanging disk hides no crash and no freeze. */
-  readonly #processes = new KernelEvents();
   /** What concerns all VMs: the list of their directories, and the host's units. */
   readonly #host: Sleepers<undefined>;
   readonly #freezes: Sleepers<undefined>;
@@ -45,7 +44,7 @@ export class VmWatch<Found> {
     });
     this.#freezes = new Sleepers({
       ...shared,
-      events: this.#processes,
+      events: HOST_EVENTS,
       pathsOf: () => [freezeNotes()],
       look: async () => {
         onFreezeNote();
@@ -90,7 +89,7 @@ export class VmWatch<Found> {
         this.wake(name);
         this.#options.onDue();
       };
-      this.#ends.getOrInsertComputed(name, () => ({ pid, cancel: this.#processes.ended(pid, onEnded) }));
+      this.#ends.getOrInsertComputed(name, () => ({ pid, cancel: HOST_EVENTS.ended(pid, onEnded) }));
     }
   }
 
@@ -100,7 +99,6 @@ export class VmWatch<Found> {
     this.#freezes.clear();
     this.#vms.clear();
     this.#files.close();
-    this.#processes.close();
   }
 
   async #lookAtHost(part: string): Promise<void> {

@@ -8,13 +8,13 @@
 
 import { join } from 'node:path';
 import { PassThrough, Readable, type Writable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { lstat } from '../../../base/disk.ts';
 import { type Exec, exec } from '../../../base/exec.ts';
 import { DriverFailure } from '../../../base/failure.ts';
 import { exists, unlessMissing } from '../../../base/files.ts';
 import { type TailOptions, tailLogs } from '../../../base/log-file.ts';
 import { readBootId, readProcess } from '../../../base/process-identity.ts';
-import { pause } from '../../../base/waiting.ts';
 import type { FenceDirectory } from '../../fence/fence-directory.ts';
 import { RUNTIME_UNITS } from '../../fence/fence-directory.ts';
 import { isShuttingDown } from '../../host/host-shutdown.ts';
@@ -124,8 +124,7 @@ export class SystemdSupervisor implements Supervisor {
       };
       await beginConsole(this.#layout.directory(name));
       await this.#layout.updateMarker(name, (marker) => withStart(marker, cause, run));
-      await this.#forbidRestarts(name, cause);
-      const { conditionAt } = await this.#unitState(name);
+      const { conditionAt } = await this.#forbidRestarts(name, cause);
       // A unit that was started too often refuses to start. Without that time, systemd has forgotten its starts.
       if (conditionAt !== '0') await this.#systemctl.shared(['reset-failed'], unitOf(name));
       const started = await this.#systemctl.shared(['start', '--no-block'], unitOf(name));
@@ -321,7 +320,7 @@ export class SystemdSupervisor implements Supervisor {
     const unit = unitOf(name);
     if (fenced) await this.#listMainProcess(name, run);
     if (!fenced && this.#fence.knows('units', unit)) await this.#fence.unlistUnit(unit);
-    const why = await this.#ensureDropIn(name, rules, isChanging);
+    const { why } = await this.#ensureDropIn(name, rules, isChanging);
     // Only the drop-in keeps systemd from continuing a frozen process.
     await this.#fence.setFreezableRun(name, why === undefined ? freezableRun(run, rules) : undefined);
     if (why !== undefined) this.#log('microvm.unitNotChanged', { vm: name, error: why });
@@ -361,18 +360,25 @@ export class SystemdSupervisor implements Supervisor {
   }
 
   /** Installs n3x's drop-in, which keeps systemd from restarting the VM. Ends the run and throws if that fails. */
-  async #forbidRestarts(name: string, rules: UnitRules): Promise<void> {
-    const why = await this.#ensureDropIn(name, rules, true);
-    if (why === undefined) return await setWanted(this.#runtimeUnits, unitOf(name), true);
+  async #forbidRestarts(name: string, rules: UnitRules): Promise<UnitState> {
+    const { why, unit } = await this.#ensureDropIn(name, rules, true);
+    if (why === undefined) {
+      await setWanted(this.#runtimeUnits, unitOf(name), true);
+      return unit ?? (await this.#unitState(name));
+    }
     await this.#finishRun(name, undefined);
     throw new DriverFailure('StartFailed', `cannot stop systemd from restarting ${unitOf(name)}: ${why}`, true);
   }
 
   /**
-   * Ensures that n3x's drop-in is in force. Returns the reason if it is not. If the last argument is true, it also
+   * Ensures that n3x's drop-in is in force. Returns the reason if it is not, and the unit if that was read. If the last argument is true, it also
    * checks that systemd has loaded the file: an earlier n3xd may have ended between the write and the reload.
    */
-  async #ensureDropIn(name: string, rules: UnitRules, checksLoaded = false): Promise<string | undefined> {
+  async #ensureDropIn(
+    name: string,
+    rules: UnitRules,
+    checksLoaded = false,
+  ): Promise<{ why?: string; unit?: UnitState }> {
     const { fenced, notified, stopSeconds } = rules;
     // The gate is a command that fails once the lease has run out. It prevents the start if n3xd hangs for too long
     // after deciding to start the VM.
@@ -388,21 +394,22 @@ export class SystemdSupervisor implements Supervisor {
       const environment = this.#options.environment?.();
       const start = { gate, command, runner, shutdown, stopSeconds, notifies, environment };
       const { isChanged, stamps } = await changeUnit(this.#runtimeUnits, unitOf(name), start);
-      if ((!isChanged && !checksLoaded) || (await this.#hasRead(stamps))) return undefined;
+      if (!isChanged && !checksLoaded) return {};
+      // systemd needs no reload for a unit that it had not loaded before.
+      const { stdout } = await this.#systemctl.shared(
+        ['show', `--property=${UNIT_PROPERTIES},Environment`],
+        ...stamps.keys(),
+      );
+      if (stamps.values().every((stamp) => stdout.includes(stamp)))
+        return { unit: parseUnit(stdout.split('\n\n')[0] ?? '') };
       const { code, stderr, spawnError } = await this.#systemctl.shared(['daemon-reload']);
-      if (code === 0) return undefined;
+      if (code === 0) return {};
       // Otherwise the next check would assume that systemd has loaded the file.
       await restoreUnit(this.#runtimeUnits, unitOf(name));
-      return spawnError ?? (stderr.trim() || 'systemctl daemon-reload did not finish');
+      return { why: spawnError ?? (stderr.trim() || 'systemctl daemon-reload did not finish') };
     } catch (error) {
-      return error instanceof Error ? error.message : String(error);
+      return { why: error instanceof Error ? error.message : String(error) };
     }
-  }
-
-  /** Whether systemd has the drop-ins in force. It needs no reload for a unit that it had not loaded before. */
-  async #hasRead(stamps: ReadonlyMap<string, string>): Promise<boolean> {
-    const { stdout } = await this.#systemctl.shared(['show', '--property=Id,Environment'], ...stamps.keys());
-    return stamps.values().every((stamp) => stdout.includes(stamp));
   }
 
   /** Whether the started runner, or the one about to start, reports the guest's condition to systemd. */
@@ -479,6 +486,7 @@ export class SystemdSupervisor implements Supervisor {
         last = state;
         return state.mainPid > 0 || state.active === 'failed' || wasSkipped(state) || hasGivenUp(state);
       },
+      invocationLink(name),
     );
     if (last !== undefined && last.mainPid > 0) {
       const claim = await this.#layout.claim(name);
@@ -494,14 +502,27 @@ export class SystemdSupervisor implements Supervisor {
     return `it failed (${last?.result ?? 'unknown'}); see journalctl -u ${unitOf(name)}`;
   }
 
-  /** Polls the unit until `condition` holds. Returns false if the time limit passes first. */
-  async #waitFor(name: string, limitMs: () => number, condition: (state: UnitState) => boolean): Promise<boolean> {
-    const neverAborted = new AbortController().signal;
+  /**
+   * Polls the unit until `condition` holds. Returns false if the time limit passes first. While the path `sign` is missing,
+   * it asks more and more rarely, because the questions slow systemd down.
+   */
+  async #waitFor(
+    name: string,
+    limitMs: () => number,
+    condition: (state: UnitState) => boolean,
+    sign?: string,
+  ): Promise<boolean> {
     const startedAt = performance.now();
+    let askAtMs = startedAt + 3 * POLL_MS;
     for (;;) {
-      if (condition(await this.#unitState(name))) return true;
-      if (performance.now() >= startedAt + limitMs()) return false;
-      await pause(POLL_MS, neverAborted);
+      const nowMs = performance.now();
+      const isLate = nowMs >= startedAt + limitMs();
+      if (sign === undefined || isLate || nowMs >= askAtMs || (await unlessMissing(lstat(sign)))) {
+        if (condition(await this.#unitState(name))) return true;
+        askAtMs = 2 * performance.now() - startedAt;
+      }
+      if (isLate) return false;
+      await sleep(POLL_MS);
     }
   }
 
