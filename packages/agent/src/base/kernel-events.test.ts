@@ -122,8 +122,8 @@ t.test('without descriptors for the script, a watch gives an event, and a progra
     const { KernelEvents } = await import(${JSON.stringify(import.meta.resolve('./kernel-events.ts'))});
     const { exec } = await import(${JSON.stringify(import.meta.resolve('./exec.ts'))});
     console.log((await exec(['true', 'x'.repeat(200_000)], { timeoutMs: 60_000 })).spawnError);
-    try { for (;;) openSync('/dev/null'); } catch {}
+    await Promise.try(() => { for (;;) openSync('/dev/null'); }).catch((error) => console.log(error.code));
     new KernelEvents().changed(['/'], () => console.log('event'));`;
   const limited = ['-c', 'ulimit -n 64; exec "$0" --input-type=module -e "$1"', process.execPath, script];
-  t.has(await exec(['sh', ...limited], { timeoutMs: 60_000 }), { code: 0, stdout: 'E2BIG\nevent\n' });
+  t.has(await exec(['sh', ...limited], { timeoutMs: 60_000 }), { code: 0, stdout: 'E2BIG\nEMFILE\nevent\n' });
 });

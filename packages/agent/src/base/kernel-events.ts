@@ -45,11 +45,19 @@ interface Listener {
   readonly onEvent: () => void;
 }
 
+/** The scripts that run. They also end with their input, but so late that systemd reports them as left behind. */
+const SCRIPTS = new Set<ChildProcessWithoutNullStreams>();
+process.on('exit', () => {
+  for (const script of SCRIPTS) script.kill('SIGKILL');
+});
+
 /** Undefined if the host lacks the memory or the descriptors for it. */
 function spawnScript(netSeconds: number): ChildProcessWithoutNullStreams | undefined {
   try {
     const script = execPiped([...PERL, SCRIPT, String(netSeconds), ...CALLS]).on('error', () => undefined);
-    return script.pid === undefined ? undefined : script;
+    if (script.pid === undefined) return undefined;
+    SCRIPTS.add(script);
+    return script.on('exit', () => SCRIPTS.delete(script));
   } catch {
     return undefined;
   }
