@@ -46,11 +46,11 @@ const PHASELESS_ACTIONS: ReadonlySet<DriverAction['type']> = new Set([
 ]);
 
 /**
- * New VMs wait for their first build while `max` builds and starts are younger than `forMs`. Otherwise all VMs of a batch
+ * New VMs wait for their first build while `max` builds and starts are younger than their `forMs`. Otherwise all VMs of a batch
  * would share the processors, and none would run before the last is built. Slower actions wait for something else, and
  * hold up nothing.
  */
-export const FRESH_ACTIONS = { max: 8, forMs: 2_000 };
+export const FRESH_ACTIONS = { max: 8, forMs: { build: 2_000, start: 10_000 } };
 /** They also wait with this many actions of any age in progress. */
 export const ACTIONS_MAX = 256;
 /** The same limit for VMs from flakes, which would only queue for Nix. It is the highest allowed `nix.max_builds`. */

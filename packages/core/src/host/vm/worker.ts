@@ -277,8 +277,10 @@ export class VmWorker extends Worker<'driver', DriverAction, WholeTurn> {
 
   #countFreshActions(nowMs: number): number {
     let count = 0;
-    for (const action of this.running.values())
-      if (nowMs - (this.#beganMs.get(action) ?? Number.NEGATIVE_INFINITY) < FRESH_ACTIONS.forMs) count++;
+    for (const action of this.running.values()) {
+      const forMs = FRESH_ACTIONS.forMs[action.type === 'start' ? 'start' : 'build'];
+      if (nowMs - (this.#beganMs.get(action) ?? Number.NEGATIVE_INFINITY) < forMs) count++;
+    }
     return count;
   }
 
