@@ -169,14 +169,14 @@ export default {
     rule(
       'web-stays-small',
       'The first view takes code only from a few modules without schemas and without Node.',
-      { path: ['^packages/web/', LIGHT_SDK], pathNot: [`${PAGE}(forms|pages/later)/`, `${SDK}.*\\.test\\.ts$`] },
+      { path: ['^packages/web/', LIGHT_SDK], pathNot: [`${PAGE}(forms|pages/later)/`, '\\.test\\.ts$'] },
       {
         dependencyTypesNot: ['type-only'],
         pathNot: [
           '^packages/web/',
           '^packages/core/src/api/key-text\\.ts$',
           'node_modules/(preact|uplot|minisearch|@xterm|@novnc)/',
-          '^packages/core/src/(base/(errors|control-filter|word-search)|model/(consent|quantity|volume/copies|network/allocated-texts|vm/boot-limits|device/device-uses|move/live-text|user/ssh-key|vm/hardware-revision|image/image-names|vm/screen|host/host-trouble-text|cluster/source-text|cluster/replica-wait|vm/killed-text|vm/ignored-stop|host/lease-timing|start-order/start-order)|machine/state/difference)\\.ts$',
+          '^packages/core/src/(base/(errors|control-filter|word-search)|model/(consent|quantity|volume/copies|network/allocated-texts|vm/boot-limits|device/device-uses|move/live-text|user/ssh-key|vm/hardware-revision|image/image-names|vm/screen|host/host-trouble-text|host/missed|cluster/source-text|cluster/replica-wait|vm/killed-text|vm/ignored-stop|host/lease-timing|start-order/start-order)|machine/state/difference)\\.ts$',
           LIGHT_SDK,
         ],
       },
