@@ -79,6 +79,11 @@ export class DeployDriver implements DeployPort {
         return send({ operation: 'adoptVolumes', name: request.name, body: { paths: request.paths } }, signal);
       case 'migrate':
         return send({ operation: 'migrateVm', name: request.name, body: { host: request.host } }, signal);
+      case 'release':
+        return this.#context
+          .loop()
+          .command({ ...request, type: 'vmRelease' }, { ...this.#limits, requestId: randomUUID() })
+          .then(() => true);
       case 'restart':
         return send({ operation: 'restartVm', name: request.name }, signal);
     }

@@ -51,3 +51,26 @@ t.test('a new guest waits until the restart of its n3xd is over', async (t) => {
   t.equal(stepWith({}), 'wait');
   t.equal(stepWith(undefined), 'request');
 });
+
+t.test('an adoption that another host has abandoned is forgotten only if that host has no files', async (t) => {
+  const lab = new DataCluster({ source, failover: 'stay' });
+  const { spec } = lab.db;
+  lab.run({ type: 'vmAdopt', name: 'web', uid: 'web', spec, power: 'stopped', hostId: 2 });
+  const stepAfter = (reason: string) => {
+    const vm = lab.state.vm('web') ?? lab.db;
+    lab.state.put({ ...vm, status: { ...vm.status, reason } });
+    const input = {
+      state: lab.state,
+      host: lab.state.host(1),
+      deploy: { objects: [] },
+      handOver: { guests: [{ name: 'web', runner: source.ref, evaluated: prebuilt, autostart: true }] },
+      answers: new Map(),
+      isPatient: true,
+    } as never as StepInput;
+    const step = declaredStep(input, { kind: 'vm', name: 'web', spec });
+    return step.type === 'request' ? step.name : step.type === 'done' ? step.problem : step.type;
+  };
+  t.equal(stepAfter('Adopted'), 'wait');
+  t.match(stepAfter('NotAdopted'), /^n2 has not finished its adoption/);
+  t.equal(stepAfter('Gone'), 'release');
+});

@@ -166,6 +166,22 @@ function updateStep(input: StepInput, vm: Vm, declared: DeclaredVm): DeployStep 
   return step.type === 'done' ? { type: 'done', problem: refusal } : step;
 }
 
+/** Whether another host has recorded the adoption of a guest, and nothing has followed. Such a VM can neither start nor move. */
+function isAbandoned({ host }: StepInput, vm: Vm): boolean {
+  const isUnknown = vm.collection === undefined && vm.volumes === undefined && awaitsTakeOver(vm);
+  return isUnknown && vm.assignment?.hostId !== host.id;
+}
+
+/** Forgets an abandoned VM, so that this host can adopt its own guest. First the other host must say that it has no files. */
+function abandonedStep(input: StepInput, vm: Vm): DeployStep {
+  const { name, modifiedIndex: ifModifiedIndex, status, releasing } = vm;
+  if (input.isPatient && (releasing === true || status.reason === 'Adopted')) return WAIT;
+  const where = input.state.host(vm.assignment?.hostId)?.name ?? 'another host';
+  const problem = `${where} has not finished its adoption: run \`n3xctl vm adopt ${name}\` there, and deploy again`;
+  if (status.reason !== 'Gone' || releasing === true) return { type: 'done', problem };
+  return once(input, 'release', { type: 'release', name, ifModifiedIndex }, problem);
+}
+
 function hostGuestStep(input: StepInput, entry: DeployedObject, guest: HostGuest, declared: DeclaredVm): DeployStep {
   const { state, host, deploy, handOver } = input;
   const vm = state.vm(declared.name);
@@ -177,7 +193,10 @@ function hostGuestStep(input: StepInput, entry: DeployedObject, guest: HostGuest
     return once(input, 'adopt', request, 'somebody has deleted it');
   }
   const notAdopted = input.answers.get('adopt');
-  const blocked = ownerProblem(input, vm) ?? (entry.change === 'moved' ? moveStep(input, vm) : undefined);
+  const blocked =
+    ownerProblem(input, vm) ??
+    (isAbandoned(input, vm) ? abandonedStep(input, vm) : undefined) ??
+    (entry.change === 'moved' ? moveStep(input, vm) : undefined);
   if (blocked !== undefined) return blocked;
   if (typeof notAdopted === 'string' && awaitsTakeOver(vm)) return { type: 'done', problem: notAdopted };
   if (deploy.isRepeat && entry.change === undefined && hasLeftBuild(state, entry)) return DONE;

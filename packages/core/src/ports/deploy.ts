@@ -14,6 +14,8 @@ export type DeployRequest =
   | { readonly type: 'apply'; readonly collection: string; readonly body: PlanRequest; readonly yes: boolean }
   | { readonly type: 'adoptVolumes'; readonly name: string; readonly paths: readonly string[] }
   | { readonly type: 'migrate'; readonly name: string; readonly host: string }
+  /** Forget a VM, unless it has changed since this index. */
+  | { readonly type: 'release'; readonly name: string; readonly ifModifiedIndex: number }
   | { readonly type: 'restart'; readonly name: string };
 
 /** The answer to a request. The host's own state has the change by then. */

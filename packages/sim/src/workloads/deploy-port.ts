@@ -53,6 +53,7 @@ function commandFor(state: ClusterState, host: SimulatedHost, request: DeployReq
     };
   }
   const { name } = request;
+  if (request.type === 'release') return { ...request, type: 'vmRelease' };
   if (request.type === 'restart') return { type: 'vmRestart', name };
   if (request.type === 'adoptVolumes')
     return { type: 'vmAdoptVolumes', name, places: request.paths.map((path) => ({ path, mib: 64 })) };
