@@ -8,7 +8,7 @@ t.setTimeout(30 * 60_000);
 const LOSSES = { faults: 'at 12s power n1 for 10s\nat 23s power n2 for 10s\nat 34s power n3 for 10s' };
 
 t.test('failovers go to hosts that hold the runner, also when some hosts are full', async (t) => {
-  holds(t, 'standby', ['default', 'default'], { failoversToReady: 3, holdsRefused: 1 }, 45_000);
+  holds(t, 'standby', [LOSSES, 'default'], { failoversToReady: 3, holdsRefused: 1 }, 45_000);
 });
 
 t.test('runners follow moves, new hosts and replicas', async (t) => {
