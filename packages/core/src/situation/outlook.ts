@@ -37,17 +37,18 @@ export interface Start {
 }
 
 /** When the leader takes a VM off its unreachable host. Undefined if the VM stays there. */
-export function takenAtMs(state: ClusterState, vm: Vm, host: Host): number | undefined {
+export function takenAtMs(state: ClusterState, vm: Vm, host: Host, wallMs: number): number | undefined {
   if (!isFenced(vm.spec) || awaitsBoot(vm, host) || mayRunAlone(host)) return undefined;
   const settings = state.cluster?.settings;
   const { reachableSinceMs, trouble, restarting, inOutage, drain } = host;
   // A host in trouble got its last lease just now, and a silent one before the leader gave it up. A bad link may mean either:
   // a host that hears no leader stops renewing, although it is still heard.
   const silentPart = trouble === undefined ? 1 : trouble === 'link' ? 0.5 : 0;
-  const renewedMs = reachableSinceMs - silentPart * CONTROL_OPTIONS.lostAfterMs;
+  // The clock may have been set back since.
+  const renewedMs = Math.min(reachableSinceMs, wallMs) - silentPart * CONTROL_OPTIONS.lostAfterMs;
   const leaseEndMs = Math.max(
     renewedMs + leaderLimitMs(leaseTimingOf(settings)),
-    restarting === undefined ? 0 : restarting.sinceMs + restarting.waitMs,
+    restarting === undefined ? 0 : Math.min(restarting.sinceMs, wallMs) + restarting.waitMs,
   );
   const awaitedMs = inOutage && drain?.mode !== 'evacuate' ? renewedMs + outageWaitSeconds(settings) * 1000 : 0;
   return Math.max(awaitedMs, leaseEndMs + resetWaitMs(settings, host) + graceSecondsOf(vm, host) * 1000);
@@ -64,7 +65,7 @@ function firstSteps(state: ClusterState, wallMs: number): Map<string, Start> {
   const steps = new Map<string, Start>();
   for (const host of [...state.hostIds('unreachable')].flatMap((id) => state.host(id) ?? [])) {
     for (const vm of state.vmsOnHost(host.id)) {
-      const atMs = vm.power === 'running' && !vm.deleting ? takenAtMs(state, vm, host) : undefined;
+      const atMs = vm.power === 'running' && !vm.deleting ? takenAtMs(state, vm, host, wallMs) : undefined;
       if (atMs !== undefined) steps.set(vm.name, { atMs: Math.max(atMs, wallMs) });
     }
   }

@@ -54,6 +54,15 @@ t.test('a replica that is too old needs consent', async (t) => {
   t.has(ofDb(), { detail: 'Its replica is older than the loss that it allows.', actions: [{ name: 'acceptLoss' }] });
 });
 
+t.test('a clock that is set back does not lengthen the countdown', async (t) => {
+  const { lab, ofDb } = scene({ disposable: true, failover: 'restart' });
+  lab.reach(1, false);
+  const inMs = ofDb()?.next?.inMs;
+  lab.wallMs -= 86_400_000;
+  t.type(inMs, 'number');
+  t.equal(ofDb()?.next?.inMs, inMs);
+});
+
 t.test('a large cluster names no host, but the same time', async (t) => {
   for (const [spec, inMs] of [
     [{ maxLossSeconds: 3_600 }, 122_310],

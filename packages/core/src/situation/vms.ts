@@ -82,7 +82,7 @@ function whyWaits(state: ClusterState, vm: Vm, host: Host, wallMs: number): stri
   if (newestReplica(state, vm) !== undefined && !isHostBound(vm)) {
     const choice = chooseFailover(state, unassigned, wallMs, { acceptLoss: true });
     if (!choice.ok) return `It cannot fail over: ${choice.why}.`;
-    if (vm.spec.maxLossSeconds === undefined || takenAtMs(state, vm, host) === undefined)
+    if (vm.spec.maxLossSeconds === undefined || takenAtMs(state, vm, host, wallMs) === undefined)
       return 'Only a user lets it continue from its replica.';
     const isYoung = chooseFailover(state, unassigned, wallMs).ok;
     return isYoung ? 'Other VMs need the room first.' : 'Its replica is older than the loss that it allows.';

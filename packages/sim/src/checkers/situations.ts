@@ -46,6 +46,8 @@ export class SituationChecker {
   /** The hosts that this leader has lost since the last fault. The times of others are from another clock or another lease. */
   readonly #lostNames = new Set<string>();
   #term = 0;
+  /** The leader's wall clock, less the virtual time. */
+  #wallOffsetMs = 0;
 
   constructor(world: () => World) {
     this.#world = world;
@@ -57,7 +59,7 @@ export class SituationChecker {
   }
 
   applied(changes: readonly ObjectChange[], state: ClusterState, applied: AppliedProposal | undefined): void {
-    this.#noteTerm();
+    this.#noteLeader();
     const isOfUser = !OWN_REQUEST.test(applied?.proposal.requestId ?? '');
     if (changes.length > 0 && isOfUser) this.#outlooks.clear();
     for (const { object, before } of changes) {
@@ -84,10 +86,14 @@ export class SituationChecker {
     }
   }
 
-  #noteTerm(): void {
-    const term = this.#world().leader?.loop?.status.term ?? 0;
-    if (term !== this.#term) this.fault();
+  /** An election is a fault, and so is a jump of the leader's clock, which workloads make too. */
+  #noteLeader(): void {
+    const { leader, timeline } = this.#world();
+    const term = leader?.loop?.status.term ?? 0;
+    const wallOffsetMs = (leader?.clock.wallMs ?? 0) - timeline.nowMs;
+    if (term !== this.#term || Math.abs(wallOffsetMs - this.#wallOffsetMs) > EARLY_MS) this.fault();
     this.#term = term;
+    this.#wallOffsetMs = wallOffsetMs;
   }
 
   #started(name: string, host: string): void {
@@ -105,7 +111,7 @@ export class SituationChecker {
 
   /** Runs once per virtual second. */
   check(views: LogViews): void {
-    this.#noteTerm();
+    this.#noteLeader();
     const { leader, timeline } = this.#world();
     if (this.#lostNames.size === 0 || leader?.loop === undefined || leader.isStalled) return;
     const { state, status } = leader.loop;
