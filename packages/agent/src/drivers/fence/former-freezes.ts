@@ -13,8 +13,8 @@ async function search(stateDir: string): Promise<FormerFreeze[]> {
   const freezes: FormerFreeze[] = [];
   for (const name of (await unlessMissing(readdir(stateDir))) ?? []) {
     const link = await unlessMissing(lstat(join(stateDir, name, FROZEN_LINK)), 'ENOTDIR');
-    // A guest's user may set any time in its directory.
-    if (link?.isSymbolicLink() && link.mtimeMs > 0 && link.mtimeMs < Date.now())
+    // The VMs' user may make such a link too, and the clock may have been wrong.
+    if (link?.isSymbolicLink() && link.uid === process.getuid?.() && link.mtimeMs > 0 && link.mtimeMs < Date.now())
       freezes.push({ name, fromMs: Math.round(link.mtimeMs) });
   }
   return freezes;
