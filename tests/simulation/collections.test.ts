@@ -42,6 +42,6 @@ t.test('a plan changes nothing, a failed apply leaves no trace, and a second app
 });
 
 t.test('racing applies do what they have shown, or nothing', async (t) => {
-  const least = { applies: 30, outdatedPlans: 10, appliesTakenBack: 1, pruned: 10, volumesApplied: 5 };
+  const least = { applies: 42, outdatedPlans: 14, appliesTakenBack: 1, pruned: 14, volumesApplied: 7 };
   holds(t, 'collections', ['calm', 'default', 'flaky', 'calm', 'default', 'calm', 'calm'], least);
 });

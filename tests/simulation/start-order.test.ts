@@ -9,7 +9,7 @@ t.test('VMs start in their order and stop in reverse, through power cuts, shutdo
     t,
     'start-order',
     ['blackouts', 'power-offs', 'one-by-one', 'shutdowns', 'crashing', 'calm', 'shutdowns', 'shutdowns'],
-    { orderedStarts: 20, lateStarts: 1, orderedStops: 1, orderedShutdowns: 1 },
+    { orderedStarts: 27, lateStarts: 2, orderedStops: 2, orderedShutdowns: 1 },
     120_000,
   );
 });

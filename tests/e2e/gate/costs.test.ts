@@ -17,7 +17,8 @@ type Counts = Work & { ticks: number };
 
 /** About a quarter above the counts of this build. Threads also write to wake each other, so system calls have more room. */
 const LIMITS = {
-  rest: { calls: 3_900, allocatedBytes: 98_000, writeCalls: 4, writtenBytes: 150 },
+  awake: { calls: 3_500, allocatedBytes: 104_000, writeCalls: 10 },
+  rest: { calls: 3_500, allocatedBytes: 98_000, writeCalls: 4, writtenBytes: 150 },
   write: { calls: 2_900, allocatedBytes: 79_000, writeCalls: 4, writtenBytes: 6_400 },
   read: { calls: 790, allocatedBytes: 22_000, writeCalls: 1.3, writtenBytes: 630 },
 };
@@ -96,9 +97,12 @@ async function afterTicks(ticks: number, staysAwake: boolean): Promise<Counts> {
   return sum;
 }
 
-function within(t: Test, limits: Work, found: (kind: keyof Work) => number): void {
-  for (const kind of KINDS)
-    t.ok(found(kind) > 0 && found(kind) <= limits[kind], `${kind}: ${found(kind).toFixed(1)}, limit ${limits[kind]}`);
+function within(t: Test, limits: Partial<Work>, found: (kind: keyof Work) => number): void {
+  for (const kind of KINDS) {
+    const limit = limits[kind];
+    if (limit !== undefined)
+      t.ok(found(kind) > 0 && found(kind) <= limit, `${kind}: ${found(kind).toFixed(1)}, limit ${limit}`);
+  }
 }
 
 await send((vm) => ['POST /v1/vms', { name: `vm${vm}`, power: 'stopped', spec: { source: { kind: 'inline' } } }]);
@@ -110,6 +114,9 @@ await afterTicks(45, false);
 // A host at rest has few ticks, so rarer work, such as a sample of its usage, would outweigh them. The quietest period counts.
 const rests: Counts[] = [];
 while (rests.length < 3) rests.push(await afterTicks(10, false));
+
+// Its written bytes are those of the writes that keep it awake.
+await t.test('a tick between requests', async (t) => within(t, LIMITS.awake, (kind) => idle[kind] / idle.ticks));
 
 await t.test('a tick of a host at rest', async (t) =>
   within(t, LIMITS.rest, (kind) => Math.min(...rests.map((rest) => rest[kind] / rest.ticks))),
