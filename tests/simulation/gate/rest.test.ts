@@ -2,7 +2,6 @@
 import { SeededRandom } from '@n3x/core/base/random';
 import { FRESH_ACTIONS } from '@n3x/core/host/vm/assigned';
 import { DEFAULT_LOOP_OPTIONS } from '@n3x/core/loop/options';
-import { REST_BEAT } from '@n3x/core/loop/rest';
 import type { Command } from '@n3x/core/machine/command';
 import { DEFAULT_LEASE_TIMING, leaderLimitMs } from '@n3x/core/model/host/lease-timing';
 import { vmSpecSchema } from '@n3x/core/model/vm/vm';
@@ -44,20 +43,18 @@ for (const hosts of [1, 2, 3, 5]) {
   });
 }
 
-t.test(
-  'a leader that falls silent at rest is replaced within two election timeouts after its missing heartbeat',
-  async (t) => {
-    for (let seed = 1; seed <= 6; seed++) {
-      const world = cluster(seed, 3);
-      advanceTime(world, 37 * seed);
-      const { leader } = world;
-      leader?.stall();
-      const isCampaigning = (): boolean =>
-        world.hosts.some((one) => one !== leader && one.loop?.raft.role !== 'follower');
-      t.ok(msUntil(world, isCampaigning) <= REST_BEAT.maxMs + 2 * electionTicks * tickMs, `seed ${seed}`);
-    }
-  },
-);
+t.test('a leader that falls silent at rest is replaced within the time that a busy cluster may need', async (t) => {
+  const world = cluster(1, 3);
+  for (let round = 0; round < 20; round++) {
+    advanceTime(world, 4_000 + 37 * round);
+    const { leader } = world;
+    leader?.stall();
+    const ms = msUntil(world, () => world.hosts.some((one) => one !== leader && one.loop?.raft.role === 'leader'));
+    // A busy cluster's first follower campaigns after one to two election timeouts.
+    t.ok(ms <= 1.5 * electionTicks * tickMs, `round ${round}: ${Math.round(ms)} ms`);
+    leader?.resume();
+  }
+});
 
 t.test('a leader at rest may stall for almost an election timeout, at any moment between two heartbeats', async (t) => {
   const world = cluster(1, 3);

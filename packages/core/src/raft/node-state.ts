@@ -23,6 +23,9 @@ import type {
   Term,
 } from './types.ts';
 
+/** A follower's turn lasts this part of an election timeout, which is several round trips. */
+const TURNS_PER_ELECTION = 5;
+
 /** Owned by a RawNode. Only the modules in this folder may change it. */
 export class NodeState {
   readonly config: RaftConfig;
@@ -138,6 +141,20 @@ export class NodeState {
   /** Promises to vote for no new leader for one election timeout from now, by this node's clock. */
   promise(): void {
     this.promisedUntil = Math.max(this.promisedUntil, this.clock + this.config.electionTick);
+  }
+
+  /**
+   * The ticks of silence after which this node campaigns, if it expects a heartbeat every `heartbeatTick` ticks. With slower
+   * heartbeats the leader may be as late as with the usual ones. The followers make up for that wait by taking turns in the
+   * order of their ids, in place of a random delay.
+   */
+  electionTimeout(heartbeatTick: number): number {
+    const extraTicks = heartbeatTick - this.config.heartbeatTick;
+    if (extraTicks <= 0) return this.randomizedElectionTimeout;
+    const { electionTick } = this.config;
+    let turn = 0;
+    for (const id of this.tracker.config.voters.incoming) if (id < this.id && id !== this.leader) turn++;
+    return electionTick + extraTicks + turn * Math.ceil(electionTick / TURNS_PER_ELECTION);
   }
 
   drawElectionTimeout(): void {

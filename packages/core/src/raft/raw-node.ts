@@ -116,15 +116,15 @@ export class RawNode {
 
   /**
    * Advances the node's clock by `ticks`. This may start a campaign, send heartbeats, check the quorum or abort a
-   * transfer, each once. `heartbeatTick` replaces the option of that name for this call. A follower waits longer by the
-   * difference, so that a leader may be as late as with the usual heartbeats.
+   * transfer, each once. `heartbeatTick` replaces the option of that name for this call. A follower then has the timeout of
+   * {@link NodeState.electionTimeout}.
    */
   tick(ticks = 1, heartbeatTick = this.#state.config.heartbeatTick): void {
     const r = this.#state;
     if (!r.clockTold) r.clock += ticks;
     r.electionElapsed += ticks;
     if (r.role === 'leader') this.#tickLeader(ticks, heartbeatTick);
-    else this.#tickElection(heartbeatTick - r.config.heartbeatTick);
+    else this.#tickElection(heartbeatTick);
   }
 
   /** Ticks since a leader's last heartbeat, or since a follower last heard from its leader. */
@@ -149,9 +149,9 @@ export class RawNode {
     r.clock = Math.max(r.clock, now);
   }
 
-  #tickElection(extraTicks: number): void {
+  #tickElection(heartbeatTick: number): void {
     const r = this.#state;
-    if (r.promotable() && r.electionElapsed >= r.randomizedElectionTimeout + extraTicks && !r.hasPromised()) {
+    if (r.promotable() && r.electionElapsed >= r.electionTimeout(heartbeatTick) && !r.hasPromised()) {
       r.electionElapsed = 0;
       step(r, { type: 'MsgHup', from: r.id, to: r.id, term: 0 });
     }

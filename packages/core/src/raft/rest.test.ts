@@ -24,13 +24,15 @@ t.test('several ticks at once send one heartbeat', async (t) => {
   t.same(beats(node, 1, SLOW), [2, 3]);
 });
 
-t.test('a follower waits longer by the ticks that the leader leaves out', async (t) => {
-  const node = new NodeUnderTest();
-  node.raw.setRandomizedElectionTimeout(10);
-  node.raw.tick(10 + SLOW - 2, SLOW);
-  t.equal(node.raw.role, 'follower');
-  node.raw.tick(1, SLOW);
-  t.equal(node.raw.role, 'candidate');
+t.test('followers wait longer by the ticks that the leader leaves out, and campaign in turns', async (t) => {
+  const timeouts = [1, 3, 4, 5].map((id) => {
+    const node = new NodeUnderTest({ id, voters: [1, 2, 3, 4, 5] });
+    node.raw.step({ type: 'MsgHeartbeat', from: 2, to: id, term: 1, commit: 0, context: '' });
+    let ticks = 0;
+    for (; node.raw.role === 'follower'; ticks++) node.raw.tick(1, SLOW);
+    return ticks;
+  });
+  t.same(timeouts, [14, 16, 18, 20]);
 });
 
 t.test('a check of the quorum comes with a heartbeat', async (t) => {
