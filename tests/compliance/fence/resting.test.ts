@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { signalProcess } from '@n3x/agent/base/exec';
+import { signalGroup, signalProcess } from '@n3x/agent/base/exec';
 import t, { type Test } from 'tap';
 import { RealHost } from './real-host.ts';
 
@@ -26,10 +26,20 @@ async function restingHost(t: Test) {
   const deadline = host.now() + FAR_MS;
   t.same(await host.arm(deadline), { ok: true });
   const [watchdog = 0] = await host.watchdogs();
-  const waiter = async () =>
-    (await readdir('/proc')).find((pid) => new RegExp(`\\(n3x-waiter\\) . ${watchdog} `).test(readProc(`${pid}/stat`)));
-  await host.until(async () => (await waiter()) !== undefined);
-  return { host, deadline, watchdog, waiter };
+  const child = async (name: string, command: RegExp): Promise<number> => {
+    const stat = new RegExp(`\\(${name}\\) . ${watchdog} `);
+    const isIt = (pid: string) => stat.test(readProc(`${pid}/stat`)) && command.test(readProc(`${pid}/cmdline`));
+    let found: string | undefined;
+    await host.until(async () => {
+      found = (await readdir('/proc')).find(isIt);
+      return found !== undefined;
+    });
+    return Number(found);
+  };
+  const waiter = await child('n3x-waiter', /./);
+  // Its short sleeps have a fraction.
+  const sleeper = await child('sleep', /^[^.]+$/);
+  return { host, deadline, watchdog, waiter, sleeper };
 }
 
 t.test('the freezer learns of a VM and of a later deadline, also without its watchdog', async (t) => {
@@ -43,24 +53,37 @@ t.test('the freezer learns of a VM and of a later deadline, also without its wat
 });
 
 t.test('a later deadline counts although the directory goes', async (t) => {
-  const { host, deadline, waiter } = await restingHost(t);
+  const { host, deadline, watchdog, waiter } = await restingHost(t);
   await host.startVm('a', true);
   t.same(await host.arm(deadline + 2_000), { ok: true });
-  // The new file has woken it, so it sleeps again only after it has read that.
-  await host.until(async () => /\) S /.test(readProc(`${await waiter()}/stat`)));
+  // The new file wakes one after the other, so each sleeps again only after it has read that.
+  for (const pid of [waiter, watchdog]) await host.until(async () => /\) S /.test(readProc(`${pid}/stat`)));
   await host.loseDaemon('killed');
   await rm(join(host.base, 'run'), { recursive: true });
   await host.until(async () => !(await host.runs('a')));
   t.ok(host.now() >= deadline + 2_000, 'not before the later deadline');
 });
 
-t.test('the watchdog does not need its waiter', async (t) => {
-  const { host, deadline, waiter } = await restingHost(t);
+for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
+  t.test(`the watchdog does not need its waiter, which gets ${signal}`, async (t) => {
+    const { host, deadline, watchdog, waiter } = await restingHost(t);
+    await host.startVm('a', true);
+    signalProcess(waiter, signal);
+    t.same(await host.arm(deadline + 2_000), { ok: true });
+    await host.loseDaemon('killed');
+    await host.until(async () => !(await host.runs('a')));
+    t.ok(host.now() >= deadline + 2_000, 'not before the later deadline');
+    signalGroup(watchdog, 'SIGKILL');
+  });
+}
+
+t.test('the waiter wakes a watchdog whose sleep stands still, as during a suspend', async (t) => {
+  const { host, deadline, waiter, sleeper } = await restingHost(t);
+  signalProcess(sleeper, 'SIGSTOP');
   await host.startVm('a', true);
   await host.loseDaemon('killed');
-  await host.until(async () => {
-    signalProcess(Number((await waiter()) ?? 0), 'SIGKILL');
-    return !(await host.runs('a'));
-  });
+  await host.until(async () => !(await host.runs('a')));
   t.ok(host.now() >= deadline, 'not before the deadline');
+  await host.until(async () => [waiter, sleeper].every((pid) => readProc(`${pid}/cmdline`) === ''));
+  t.pass('both end with the watchdog');
 });

@@ -12,7 +12,7 @@ const LOCKED = scriptText(new URL('locked.pl', import.meta.url));
 /** The text of `freezer.pl`, which freezes the VMs at the deadline. */
 export const FREEZER = `${LOCKED}\n${scriptText(new URL('freezer.pl', import.meta.url))}`;
 
-/** The text of `waiter.pl`, which waits until the deadline is near. */
+/** The text of `waiter.pl`, which wakes the watchdog from a long sleep. */
 export const WAITER = `${LOCKED}\n${scriptText(new URL('waiter.pl', import.meta.url))}`;
 
 /** The text of `resetter.pl`, which keeps the timer of the kernel's watchdog set. */

@@ -9,7 +9,7 @@
 # every unit whose drop-in names DIRECTORY. Each list has a second place, and what is in either counts: DIRECTORY may be
 # removed at any time, as systemd does with a RuntimeDirectory= when n3xd stops. NUMBER is that of a service.
 # FREEZER and WAITER are the texts of freezer.pl and waiter.pl, and CALLS their numbers of system calls. The freezer freezes the same
-# VMs if this script waits for a disk. The waiter only saves work: without it, this script keeps the same times.
+# VMs if this script waits for a disk. The waiter lets it sleep longer, and it never waits for the waiter.
 #
 # Times are hundredths of a second since boot, as in /proc/uptime: they go on while the machine sleeps. DIRECTORY holds:
 #   deadline      the deadline in force; n3xd replaces it, always whole
@@ -349,20 +349,34 @@ exec >/dev/null 2>&1
 # shellcheck disable=SC2086
 MALLOC_TOP_PAD_=1048576 LC_ALL=C perl -e "$freezer" "$directory" "$deadline" $calls "$name" &
 
-has_waited=
+# `sleeper` is a long `sleep` that runs, and `rang` says whether the waiter has sent its signal since the last one began.
+sleeper= rang=
+listen() { trap rang=yes URG; }
+end_sleeper() {
+  [ -z "$sleeper" ] || kill -KILL "$sleeper"
+  sleeper=
+}
+listen
+# shellcheck disable=SC2086
+LC_ALL=C perl -e "$waiter" "$directory" "$deadline" $calls "$name" $$ &
+
 while :; do
   heed
-  replaced && exit 0
+  replaced && { end_sleeper; exit 0; }
   look
-  # The waiter ends three seconds before the deadline. The directory may be gone by then, so it tells the last one.
-  if [ -z "$has_waited" ] && [ $((deadline - now)) -gt 400 ]; then
-    # shellcheck disable=SC2086
-    later=$(LC_ALL=C exec perl -e "$waiter" "$directory" "$deadline" $calls "$other")
-    [ "$later" -gt "$deadline" ] && deadline=$later
-    has_waited=yes
+  # A long sleep ends three seconds before the deadline, whatever the waiter does. Its signal only interrupts the wait.
+  seconds=$(((deadline - now) / 100 - 3))
+  if [ -n "$sleeper$rang" ] && [ $seconds -gt 0 ]; then
+    if [ -z "$sleeper" ]; then
+      rang=
+      sleep $((seconds > 60 ? 60 : seconds)) &
+      sleeper=$!
+    fi
+    wait "$sleeper"
+    kill -0 "$sleeper" || sleeper=
     continue
   fi
-  has_waited=
+  end_sleeper
   left=$((deadline + grace - now))
   if [ $left -gt 0 ]; then
     # Sleeping is counted by a clock that stands still while the machine sleeps: in slices, so that little is lost.
@@ -370,11 +384,14 @@ while :; do
     sleep "$((left / 100)).$((left / 10 % 10))$((left % 10))"
     continue
   fi
+  # No signal may interrupt the firing.
+  trap - URG
   announce
   heed
   look
   if [ $((deadline + grace)) -gt "$now" ]; then
     rm -f "$directory/firing.$name"
+    listen
     continue
   fi
   fence_all
@@ -382,4 +399,5 @@ while :; do
   rm -f "$directory/firing.$name"
   [ -n "$next" ] || exit 0
   grace=$next
+  listen
 done
