@@ -1,4 +1,4 @@
-import { lutimes, mkdir, symlink, writeFile } from 'node:fs/promises';
+import { lstat, lutimes, mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { FROZEN_LINK } from './fence-directory.ts';
@@ -15,4 +15,15 @@ t.test('only a link from the past is a freeze', async (t) => {
   }
   t.same(await formerFreezes(state), [{ name: 'db', fromMs: 1_000_000 }]);
   t.same(await formerFreezes(join(state, 'missing')), []);
+});
+
+t.test('a link of another user is no freeze', async (t) => {
+  const state = t.testdir({ db: {} });
+  const link = join(state, 'db', FROZEN_LINK);
+  await symlink('7', link);
+  await lutimes(link, 1_000, 1_000);
+  const { uid } = await lstat(link);
+  // Only root could give the link away, so n3xd becomes the other user.
+  t.capture(process, 'getuid', () => uid + 1);
+  t.same(await formerFreezes(state), []);
 });
