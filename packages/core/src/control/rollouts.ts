@@ -233,12 +233,12 @@ export class Rollouts {
     this.#timerStartsMs = new Map();
   }
 
-  /** The next steps of all rollouts. */
   /** Whether a timer runs. */
   get isBusy(): boolean {
     return this.#timerStartsMs.size > 0;
   }
 
+  /** The next steps of all rollouts. */
   plan(state: ClusterState, nowMs: number, view: LeaderView): Decision[] {
     if (state.table('rollout').size + this.#timerStartsMs.size === 0) return [];
     const before = this.#timerStartsMs;
