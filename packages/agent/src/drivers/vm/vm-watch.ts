@@ -39,7 +39,8 @@ export class VmWatch<Found> {
     this.#vms = new Sleepers({ ...shared, pathsOf, look });
     this.#host = new Sleepers({
       ...shared,
-      pathsOf: (part) => [part === 'names' ? layout.stateDir : layout.systemUnits],
+      // With the slash, a link there is followed whoever owns it.
+      pathsOf: (part) => [part === 'names' ? `${layout.stateDir}/` : layout.systemUnits],
       look: (part) => this.#lookAtHost(part).then(() => ({ found: undefined, restMs: DEEP_REST_MS })),
     });
     this.#freezes = new Sleepers({
