@@ -9,6 +9,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { mock } from 'node:test';
 import t from 'tap';
 import { loadedFrom, readSources, unpack } from './carried-files.ts';
 import { newKey, unseal, unwrap } from './cipher.ts';
@@ -73,6 +74,23 @@ t.test('sources are sealed when they change, and one that is gone keeps its copy
   t.same(await readSources(order, second, watch), stays('is empty: put its content back, or take it out of the guest'));
   writeFileSync(join(root, '2/large'), Buffer.alloc(5 * 2 ** 20));
   t.same(await readSources(order, second, watch), stays('is larger than 4 MiB: keep only secrets there'));
+});
+
+t.test('a source that is missing or empty is read again within a minute, because a mount gives no event', async (t) => {
+  const root = t.testdir({ empty: {}, full: { key: 'one' } });
+  const readers = [{ hostId: 1, recipient: (await newKey()).recipient }];
+  const order = { name: '_carried.u', version: 1, uid: 'u', ownUids: ['u'], clusterId: '0'.repeat(32), readers };
+  const reported: string[] = [];
+  for (const name of ['missing', 'empty', 'full']) {
+    const watch = new SourceWatch(() => reported.push(name));
+    const sources = [{ type: 'share', path: join(root, name) } as const];
+    mock.timers.enable({ apis: ['setTimeout'] });
+    await readSources({ ...order, sources, previous: undefined, isForced: false }, undefined, watch);
+    for (let second = 0; second < 60; second++) mock.timers.tick(1_000);
+    watch.clear();
+    mock.timers.reset();
+  }
+  t.same(reported, ['missing', 'empty']);
 });
 
 t.test('a credential of a unit comes from its last line, and never from the copy', async (t) => {

@@ -84,7 +84,6 @@ async function readSource({ type, path }: SecretSource, watch: SourceWatch): Pro
 function whyUnread(error: unknown): string {
   if (error instanceof TreeProblem) return error.message;
   if (isMissing(error)) return 'is missing: put it there, or take it out of the guest';
-  if (errorCode(error) === 'ENOSPC') return 'cannot be watched: raise fs.inotify.max_user_watches, and restart n3xd';
   // The system's own text has a path below /proc.
   return `cannot be read (${errorCode(error) ?? describeError(error)}): let n3xd read it`;
 }
@@ -113,6 +112,7 @@ export async function readSources(
     const last = files.get(source.path);
     try {
       const file = await readSource(source, watch);
+      if (isEmpty(file.tree)) watch.retry();
       if (isEmpty(file.tree) && last !== undefined && !isEmpty(last.tree))
         throw new TreeProblem('is empty: put its content back, or take it out of the guest');
       if (!fits(sorted(new Map(files).set(file.path, file).values())))
@@ -121,6 +121,7 @@ export async function readSources(
         );
       files.set(file.path, file);
     } catch (error) {
+      watch.retry();
       message ??= `${source.path} ${whyUnread(error)}${last ? '. Its last copy stays' : ''}`.slice(
         -CARRIED_MESSAGE_MAX,
       );

@@ -1,13 +1,15 @@
-/** Tells when a file or folder of secrets changes, or when a link on the way to it does. It uses inotify, and no polls. */
+/** Tells when a file or folder of secrets changes, or when a link on the way to it does. It uses inotify. */
 import { type FSWatcher, watch } from 'node:fs';
 import { join } from 'node:path';
 import { lstat, readlink } from '../base/disk.ts';
-import { isMissing, unlessMissing } from '../base/files.ts';
+import { errorCode, isMissing, unlessMissing } from '../base/files.ts';
 
 /** Time in ms from a change to its report. It doubles while changes keep coming, because each may cost an entry in the log. */
 const DELAY_MS = { first: 100, last: 30_000 } as const;
 /** After this time in ms without a change, the delay is short again. */
 const QUIET_MS = 2_000;
+/** Time in ms until sources are read again whose change may give no event. */
+const RETRY_MS = 45_000;
 /** The kernel's limit of links in one path. */
 const LINKS_MAX = 40;
 
@@ -16,6 +18,7 @@ export class SourceWatch {
   readonly #onChange: () => void;
   #watchers: FSWatcher[] = [];
   #timer: NodeJS.Timeout | undefined;
+  #retry: NodeJS.Timeout | undefined;
   #delayMs: number = DELAY_MS.first;
   #reportedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -45,7 +48,7 @@ export class SourceWatch {
     }
   }
 
-  /** Watches the entries of a folder, or only one of them. Throws if the kernel has no watches left. */
+  /** Watches the entries of a folder, or only one of them. */
   addFolder(folder: string, only?: string): void {
     try {
       const watcher = watch(folder, { persistent: false }, (_event, name) => {
@@ -53,9 +56,16 @@ export class SourceWatch {
       });
       this.#watchers.push(watcher.on('error', () => this.#changed()));
     } catch (error) {
-      // The watch of its parent has seen it go.
-      if (!isMissing(error)) throw error;
+      // These mean that inotify has no watches or no instances left.
+      if (errorCode(error) === 'ENOSPC' || errorCode(error) === 'EMFILE') this.retry();
+      // The watch of its parent has seen a missing folder go.
+      else if (!isMissing(error)) throw error;
     }
+  }
+
+  /** Reports a change after a while even without an event. A mount gives none. */
+  retry(): void {
+    this.#retry ??= setTimeout(() => this.#changed(), RETRY_MS).unref();
   }
 
   #changed(): void {
@@ -72,7 +82,9 @@ export class SourceWatch {
   /** Watches nothing any more. */
   clear(): void {
     clearTimeout(this.#timer);
+    clearTimeout(this.#retry);
     this.#timer = undefined;
+    this.#retry = undefined;
     for (const watcher of this.#watchers) watcher.close();
     this.#watchers = [];
   }
