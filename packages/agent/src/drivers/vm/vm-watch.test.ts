@@ -1,4 +1,4 @@
-import { lchown, mkdir, symlink } from 'node:fs/promises';
+import { lchown, lstat, mkdir, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { scratch } from '../../base/test-scratch.ts';
@@ -12,6 +12,8 @@ t.test('a new VM is noticed at rest if the state directory is a link that anothe
   await mkdir(join(directory, 'vms'));
   await symlink('vms', stateDir);
   if (process.getuid?.() === 0) await lchown(stateDir, 1, 1);
+  // A path that has just changed gets a further look anyway.
+  await eventually(async () => Date.now() - (await lstat(stateDir)).ctimeMs > 2_000);
   let isDue = false;
   const watch = new VmWatch({
     layout: new Layout({ stateDir, gcrootsDir: join(directory, 'roots'), owner: undefined }),
