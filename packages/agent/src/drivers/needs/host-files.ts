@@ -1,10 +1,12 @@
 /** Looks for the files that guests need, and reads the overrides of their units. */
 
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Override, overrideSchema } from '@n3x/core/model/needs/setup';
 import type { FoundNeeds, NeedsOrder } from '@n3x/core/ports/needs';
-import { realpath, stat } from '../../base/disk.ts';
-import { namesIn, readIfThere } from '../../base/files.ts';
+import { readdir, realpath, stat } from '../../base/disk.ts';
+import { isMissing, namesIn, readIfThere, unlessMissing } from '../../base/files.ts';
+import { isInMemory } from '../../base/in-memory.ts';
 import { isVacant } from '../microvm/place-state.ts';
 
 /** The settings that give a guest something. microvm.nix's own drop-ins have none of them. */
@@ -56,20 +58,47 @@ async function overridesIn(text: string, unit: Override['unit'], taps: readonly 
   return found;
 }
 
+function namesInMemory(folder: string): string[] {
+  try {
+    return readdirSync(folder).sort();
+  } catch (error) {
+    if (isMissing(error)) return [];
+    throw error;
+  }
+}
+
+/**
+ * Returns a function for the paths of a unit's drop-ins, without n3x's own. Each asynchronous call wakes two threads. So
+ * it makes none for a missing folder, or for one in memory, where each VM has one.
+ */
+async function dropInsOf(directory: string): Promise<(unit: string) => Promise<string[]>> {
+  const listed = (await unlessMissing(readdir(directory, { withFileTypes: true }))) ?? [];
+  const entries = new Map(listed.map((entry) => [entry.name, entry]));
+  const cannotHang = await isInMemory(directory);
+  return async (unit) => {
+    const entry = entries.get(`${unit}.d`);
+    if (entry === undefined) return [];
+    const folder = join(directory, entry.name);
+    // A link may lead to a disk.
+    const names = cannotHang && entry.isDirectory() ? namesInMemory(folder) : await namesIn(folder);
+    return names.filter((name) => name.endsWith('.conf') && !name.includes('n3x')).map((name) => join(folder, name));
+  };
+}
+
 /** `directories` have the host's units. */
 export async function findOverrides(
   directories: readonly string[],
-  { units }: NeedsOrder,
+  { units }: Pick<NeedsOrder, 'units'>,
 ): Promise<FoundNeeds['overrides']> {
+  if (units.length === 0) return {};
+  const finders = await Promise.all(directories.map(dropInsOf));
   const all: Record<string, Override[]> = {};
   for (const { vm, taps } of units) {
     const found: Override[] = [];
     for (const unit of overrideSchema.shape.unit.options) {
-      for (const folder of directories.map((one) => join(one, `${unit}@${vm}.service.d`))) {
-        for (const name of (await namesIn(folder))
-          .filter((one) => one.endsWith('.conf') && !one.includes('n3x'))
-          .sort())
-          found.push(...(await overridesIn((await readIfThere(join(folder, name))) ?? '', unit, taps)));
+      for (const dropIns of finders) {
+        for (const path of await dropIns(`${unit}@${vm}.service`))
+          found.push(...(await overridesIn((await readIfThere(path)) ?? '', unit, taps)));
       }
     }
     all[vm] = [...new Map(found.map((one) => [JSON.stringify(one), one])).values()];
