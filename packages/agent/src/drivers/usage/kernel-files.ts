@@ -3,9 +3,11 @@
  * Reading each file from Node would take too much of the loop, and so would a new child process for each list. A thread
  * would take too much memory.
  */
+import { readFileSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { N3xError } from '@n3x/core/base/errors';
+import { describeError, N3xError } from '@n3x/core/base/errors';
 import { execPiped } from '../../base/exec.ts';
+import { isDenied, isMissing } from '../../base/files.ts';
 
 /**
  * The script reads a pattern and a list of paths, one line each. After each list it prints the exit code of grep. dd
@@ -30,6 +32,30 @@ export type Lines = ReadonlyMap<string, string>;
  */
 export function isListable(path: string): boolean {
   return !/[\s:]/.test(path);
+}
+
+/**
+ * Like {@link KernelFiles.read}, but in the event loop. For a few files, that costs less than the shell's programs. Not for the
+ * files of a process, which may wait for its locks. Throws `N3X_DRIVER`.
+ */
+export function readAtOnce(pattern: string, paths: readonly string[]): Lines {
+  const wanted = new RegExp(pattern);
+  const lines = new Map<string, string>();
+  for (const path of paths) {
+    try {
+      const found = readFileSync(path, 'latin1')
+        .split('\n')
+        .filter((line) => wanted.test(line));
+      if (found.length > 0) lines.set(path, `\n${found.join('\n')}`);
+    } catch (error) {
+      if (!isMissing(error) && !isDenied(error)) throw unreadable(describeError(error));
+    }
+  }
+  return lines;
+}
+
+function unreadable(problem: string): N3xError {
+  return new N3xError('N3X_DRIVER', `cannot read the counters of the kernel: ${problem}`);
 }
 
 /** Reads kernel files through one long-lived shell, which starts with the first read. */
@@ -63,7 +89,7 @@ export class KernelFiles {
         if (problem === undefined) resolve(text.slice(0, text.lastIndexOf('=')));
         else {
           this.close();
-          reject(new N3xError('N3X_DRIVER', `cannot read the counters of the kernel: ${problem}`));
+          reject(unreadable(problem));
         }
       };
       const onData = (chunk: string): void => {

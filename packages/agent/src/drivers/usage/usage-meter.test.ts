@@ -1,3 +1,4 @@
+import { createHook } from 'node:async_hooks';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir, totalmem } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -125,4 +126,30 @@ t.test('it reads the real kernel, also after it has let go', async (t) => {
   meter.close();
   const own = (await meter.sample()).vms.get('me');
   t.ok((own?.memoryBytes ?? 0) > 2 ** 24 && (own?.total.cpuSeconds ?? 0) > 0);
+});
+
+t.test('without VMs it starts no program, and finds the same', async (t) => {
+  const { root, write } = folder();
+  write({
+    'proc/stat': 'cpu  100 0 100 700 100 0 0 0 90 0\ncpu0 1\ncpu1 1\nintr 5\nctxt 7\n',
+    'proc/meminfo': 'MemTotal:   1000 kB\nMemFree:  1 kB\nMemAvailable:   400 kB\n',
+    'proc/loadavg': '1.50 1.00 1.00 1/2 3\n',
+    'proc/11/cgroup': '0::/\n',
+    'proc/11/stat': stat(100),
+    'proc/11/status': 'VmRSS: 3 kB\n',
+  });
+  const empty = new UsageMeter(() => [], root);
+  const used = new UsageMeter(() => [{ name: 'web', uid: 'a', pid: 11, runner: undefined }], root);
+  const resources = new Set<string>();
+  const hook = createHook({ init: (_id, type) => void resources.add(type) }).enable();
+  t.teardown(() => {
+    hook.disable();
+    empty.close();
+    used.close();
+    rmSync(root, { recursive: true });
+  });
+  const { host } = await empty.sample();
+  t.notOk(resources.has('PROCESSWRAP'));
+  t.same(host, (await used.sample()).host);
+  t.ok(resources.has('PROCESSWRAP'));
 });

@@ -11,7 +11,7 @@ import {
   vmSample,
   WANTED_LINES,
 } from './counters.ts';
-import { KernelFiles } from './kernel-files.ts';
+import { KernelFiles, readAtOnce } from './kernel-files.ts';
 import { findSources, VMS_PER_TURN } from './sources.ts';
 
 /**
@@ -102,7 +102,7 @@ export class UsageMeter implements HostMeter {
     }
     for (const { cpu, memory, disk } of all.values()) paths.push(cpu, memory, disk);
     this.#sources = all;
-    const lines = await this.#files.read(WANTED_LINES, paths);
+    const lines = all.size === 0 ? readAtOnce(WANTED_LINES, paths) : await this.#files.read(WANTED_LINES, paths);
     const atMs = performance.now();
     const traffic = trafficOf(this.#root, lines);
     const vms = new Map<string, VmSample>();
