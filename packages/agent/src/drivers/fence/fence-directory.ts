@@ -16,22 +16,11 @@ import { createHash } from 'node:crypto';
 import { basename, dirname, join } from 'node:path';
 import { replaceFile } from '../../base/atomic-file.ts';
 import { bootId, bootMs } from '../../base/boot-clock.ts';
-import {
-  appendFile,
-  chmod,
-  lstat,
-  mkdir,
-  readdir,
-  readFile,
-  readlink,
-  realpath,
-  rename,
-  rm,
-  writeFile,
-} from '../../base/disk.ts';
+import { appendFile, chmod, lstat, mkdir, readdir, readFile, readlink, realpath, rename, rm } from '../../base/disk.ts';
 import { childEnvironment, exec } from '../../base/exec.ts';
-import { exists, isMissing, readIfThere, unlessMissing } from '../../base/files.ts';
+import { exists, isMissing, unlessMissing } from '../../base/files.ts';
 import { discard, randomSibling } from '../../base/guarded-files.ts';
+import { type SmallFiles, smallFilesIn } from '../../base/in-memory.ts';
 import { inlineScript } from '../../base/inline-script.ts';
 import { FREEZER, SYSTEM_CALLS, WAITER } from './locked-script.ts';
 import { hundredths } from './watchdog.ts';
@@ -100,11 +89,13 @@ export class FenceDirectory {
   /** Identifies the fencing watchdog of one n3xd and one membership on this machine. */
   readonly id: string;
   readonly #otherDirectories: OtherDirectories;
+  readonly #files: SmallFiles;
   /** Content of the lists, by path below this directory. */
   readonly #listed = new Map<string, string>();
   #firings = 0;
 
-  private constructor(path: string, id: string, places: OtherDirectories) {
+  private constructor(path: string, id: string, places: OtherDirectories, files: SmallFiles) {
+    this.#files = files;
     this.path = path;
     this.id = id;
     this.#otherDirectories = places;
@@ -128,7 +119,7 @@ export class FenceDirectory {
   }
 
   static async #openAt(path: string, id: string, places: OtherDirectories): Promise<FenceDirectory> {
-    const directory = new FenceDirectory(path, id, places);
+    const directory = new FenceDirectory(path, id, places, await smallFilesIn(dirname(path)));
     // The entry `boot` has the id of the boot in which the directory was created.
     if ((await directory.read('boot')) !== (await bootId())) await rm(path, { recursive: true, force: true });
     await directory.#createSkeleton();
@@ -152,7 +143,7 @@ export class FenceDirectory {
 
   async #otherIds(): Promise<string[]> {
     const stateDirHash = this.id.slice(this.id.indexOf('_') + 1);
-    return ((await unlessMissing(readdir(dirname(this.path)))) ?? [])
+    return ((await unlessMissing(this.#files.readdir(dirname(this.path)))) ?? [])
       .filter((entry) => entry.startsWith('fence-') && entry !== basename(this.path))
       .map((entry) => entry.slice('fence-'.length))
       .filter((id) => id === stateDirHash || id.endsWith(`_${stateDirHash}`));
@@ -223,7 +214,7 @@ export class FenceDirectory {
     const existingEntries = new Set<string>();
     try {
       for (const list of LISTS)
-        for (const entry of await readdir(join(this.path, list))) existingEntries.add(join(list, entry));
+        for (const entry of await this.#files.readdir(join(this.path, list))) existingEntries.add(join(list, entry));
     } catch (error) {
       if (!isMissing(error)) throw error;
       await this.#createSkeleton();
@@ -286,7 +277,7 @@ export class FenceDirectory {
 
   /** The text of an entry, without its line end. Undefined when it is missing. */
   async read(entry: string): Promise<string | undefined> {
-    return (await readIfThere(join(this.path, entry)))?.trim();
+    return (await unlessMissing(this.#files.readText(join(this.path, entry))))?.trim();
   }
 
   /** Replaces an entry, even if the directory was removed. */
@@ -305,12 +296,12 @@ export class FenceDirectory {
     const path = join(this.path, entry);
     // `restore` may write the same entry at the same time.
     const temporary = randomSibling(path);
-    await writeFile(temporary, `${text}\n`);
-    await rename(temporary, path);
+    await this.#files.writeText(temporary, `${text}\n`);
+    await this.#files.rename(temporary, path);
   }
 
   async has(entry: string): Promise<boolean> {
-    return await exists(join(this.path, entry));
+    return (await unlessMissing(this.#files.lstat(join(this.path, entry)))) !== undefined;
   }
 
   async remove(entry: string): Promise<void> {
@@ -319,7 +310,7 @@ export class FenceDirectory {
 
   /** Names (pids or service numbers) of the watchdogs that have begun to kill, or are about to decide. */
   async firing(): Promise<string[]> {
-    const entries = (await unlessMissing(readdir(this.path))) ?? [];
+    const entries = (await unlessMissing(this.#files.readdir(this.path))) ?? [];
     return entries.filter((entry) => entry.startsWith('firing.')).map((entry) => entry.slice('firing.'.length));
   }
 
@@ -403,7 +394,7 @@ export class FenceDirectory {
 
   /** Consumes the late freezes recorded since the last call, and returns the one with the longest delay. */
   async takeWorstLateFreeze(): Promise<LateFreeze | undefined> {
-    const renaming = rename(join(this.path, 'late'), join(this.path, 'late.1'));
+    const renaming = this.#files.rename(join(this.path, 'late'), join(this.path, 'late.1'));
     if ((await unlessMissing(renaming.then(() => true))) === undefined) return undefined;
     const lines = ((await this.read('late.1')) ?? '').split('\n').map((line) => line.split(' '));
     const all = lines.flatMap(([vm = '', time]) => (time === undefined ? [] : { vm, lateMs: Number(time) * 10 }));
@@ -425,7 +416,7 @@ export class FenceDirectory {
   async takeFreezes(): Promise<boolean> {
     const hasFrozen = await this.has('froze');
     await this.remove('froze');
-    return hasFrozen || ((await unlessMissing(readdir(join(this.path, FROZEN)))) ?? []).length > 0;
+    return hasFrozen || ((await unlessMissing(this.#files.readdir(join(this.path, FROZEN)))) ?? []).length > 0;
   }
 
   /** The directory with the notes of freezes. */

@@ -1,12 +1,11 @@
 /** Looks for the files that guests need, and reads the overrides of their units. */
 
-import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Override, overrideSchema } from '@n3x/core/model/needs/setup';
 import type { FoundNeeds, NeedsOrder } from '@n3x/core/ports/needs';
 import { readdir, realpath, stat } from '../../base/disk.ts';
-import { isMissing, namesIn, readIfThere, unlessMissing } from '../../base/files.ts';
-import { isInMemory } from '../../base/in-memory.ts';
+import { namesIn, readIfThere, unlessMissing } from '../../base/files.ts';
+import { smallFilesIn } from '../../base/in-memory.ts';
 import { isVacant } from '../microvm/place-state.ts';
 
 /** The settings that give a guest something. microvm.nix's own drop-ins have none of them. */
@@ -58,29 +57,17 @@ async function overridesIn(text: string, unit: Override['unit'], taps: readonly 
   return found;
 }
 
-function namesInMemory(folder: string): string[] {
-  try {
-    return readdirSync(folder).sort();
-  } catch (error) {
-    if (isMissing(error)) return [];
-    throw error;
-  }
-}
-
-/**
- * Returns a function for the paths of a unit's drop-ins, without n3x's own. Each asynchronous call wakes two threads. So
- * it makes none for a missing folder, or for one in memory, where each VM has one.
- */
+/** Returns a function for the paths of a unit's drop-ins, without n3x's own. It makes no call for a missing folder. */
 async function dropInsOf(directory: string): Promise<(unit: string) => Promise<string[]>> {
   const listed = (await unlessMissing(readdir(directory, { withFileTypes: true }))) ?? [];
   const entries = new Map(listed.map((entry) => [entry.name, entry]));
-  const cannotHang = await isInMemory(directory);
+  const files = await smallFilesIn(directory);
   return async (unit) => {
     const entry = entries.get(`${unit}.d`);
     if (entry === undefined) return [];
     const folder = join(directory, entry.name);
     // A link may lead to a disk.
-    const names = cannotHang && entry.isDirectory() ? namesInMemory(folder) : await namesIn(folder);
+    const names = (await (entry.isDirectory() ? unlessMissing(files.readdir(folder)) : namesIn(folder)))?.sort() ?? [];
     return names.filter((name) => name.endsWith('.conf') && !name.includes('n3x')).map((name) => join(folder, name));
   };
 }
