@@ -456,3 +456,15 @@ t.test('systemd loads a drop-in that an earlier n3xd has only written, before a 
   await supervisor.start('web', runner, fenced);
   t.ok(await isLoaded());
 });
+
+t.test('a run of an earlier boot ends without a question to systemd', async (t) => {
+  const { supervisor, runner, directory, layout, marker, pid } = await setUp(t);
+  await supervisor.start('web', runner, cause(0));
+  signalProcess(await pid(), 'SIGKILL');
+  await layout.updateMarker('web', (one) => ({ ...one, run: one.run && { ...one.run, bootId: 'earlier' } }));
+  await writeFile(join(directory, 'calls'), '');
+  t.equal(await supervisor.look('web', await marker()), undefined);
+  const { run, lastExit } = await marker();
+  t.strictSame([run, lastExit, await layout.readLink('web', 'booted')], [null, undefined, undefined]);
+  t.equal(await readFile(join(directory, 'calls'), 'utf8'), '');
+});

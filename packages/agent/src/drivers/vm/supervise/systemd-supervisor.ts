@@ -213,9 +213,14 @@ export class SystemdSupervisor implements Supervisor {
     const { run } = marker;
     if (this.#starting.has(name)) return undefined;
     if (run === null) {
-      const signs = [this.#layout.path(name, 'booted'), invocationLink(name)];
-      if (!(await Promise.all(signs.map((path) => unlessMissing(lstat(path))))).some(Boolean)) return undefined;
-    } else if (run.pid !== null && run.bootId === (await readBootId())) {
+      if (!(await existsAny(this.#layout.path(name, 'booted'), invocationLink(name)))) return undefined;
+    } else if (run.bootId !== (await readBootId())) {
+      // The run has ended with its boot, and has left `booted` behind. A question would make systemd load six units.
+      if (!(await existsAny(invocationLink(name), invocationLink(name, 'microvm-set-booted')))) {
+        await this.#recordEnd(name, undefined);
+        return undefined;
+      }
+    } else if (run.pid !== null) {
       const found = await readProcess(run.pid);
       if (found?.startTicks === run.startTicks) return { pid: run.pid, startedAtMs: run.startedAtMs };
     }
@@ -552,8 +557,12 @@ export class SystemdSupervisor implements Supervisor {
   }
 }
 
-function invocationLink(name: string): string {
-  return join(RUNNING_UNITS, `invocation:${unitOf(name)}`);
+function invocationLink(name: string, template = 'microvm'): string {
+  return join(RUNNING_UNITS, `invocation:${template}@${name}.service`);
+}
+
+async function existsAny(...paths: readonly string[]): Promise<boolean> {
+  return (await Promise.all(paths.map((path) => unlessMissing(lstat(path))))).some(Boolean);
 }
 
 export function unitOf(name: string): string {
