@@ -35,6 +35,11 @@ export class Collisions {
   readonly #turn = new Slots(1);
   /** The runner of each VM's last start, which the observation may not have yet. */
   #launched = new Map<string, string>();
+  /** Ends when the link of a start that has passed its check is set, by VM. */
+  readonly #linking = new Map<string, Promise<unknown>>();
+  /** The number of starts so far, and the last listing with that number at its beginning. */
+  #requests = 0;
+  #listed: { readonly requests: number; readonly names: readonly string[] } = { requests: 0, names: [] };
   /** By runner. */
   #needs = new Map<string, readonly string[]>();
 
@@ -42,20 +47,34 @@ export class Collisions {
     this.#observed = observed;
   }
 
-  /** Sets a VM's link `booted`, or throws `Collision`. That is one step, so that two simultaneous starts see each other. */
+  /**
+   * Sets a VM's link `booted`, or throws `Collision`. The checks take turns, so that two simultaneous starts see each other.
+   * A turn leaves the disk to others where it can: behind the calls of many starts, it would let them out one by one.
+   */
   async boot(layout: Layout, name: string, runner: string): Promise<void> {
     const mine = await needsOf(runner);
-    await this.#turn.run(async () => {
-      await this.#refuse(layout, name, mine);
+    const request = ++this.#requests;
+    const { linking } = await this.#turn.run(async () => {
+      await this.#refuse(layout, name, mine, await this.#namesSince(layout, request));
       this.#needs.set(runner, mine);
       this.#launched.set(name, runner);
-      await layout.setLink(name, 'booted', runner);
+      const linking = layout.setLink(name, 'booted', runner).finally(() => this.#linking.delete(name));
+      this.#linking.set(name, Promise.allSettled([linking]));
+      return { linking };
     });
+    await linking;
   }
 
-  async #refuse(layout: Layout, name: string, mine: readonly string[]): Promise<void> {
-    const names = new Set(await layout.names());
+  /** The host's VMs, from a listing that began after this request. */
+  async #namesSince(layout: Layout, request: number): Promise<readonly string[]> {
+    const requests = this.#requests;
+    if (this.#listed.requests < request) this.#listed = { requests, names: await layout.names() };
+    return this.#listed.names;
+  }
+
+  async #refuse(layout: Layout, name: string, mine: readonly string[], listed: readonly string[]): Promise<void> {
     const observed = new Map(this.#observed().map((vm) => [vm.name, vm]));
+    const names = new Set([...listed, ...observed.keys()]);
     const known = this.#needs;
     const stillKnown = new Map<string, readonly string[]>();
     for (const other of names) {
@@ -66,7 +85,9 @@ export class Collisions {
         const theirs = known.get(runner) ?? (await needsOf(runner));
         stillKnown.set(runner, theirs);
         const shared = other === name ? [] : mine.filter((one) => theirs.includes(one));
-        if (shared.length === 0 || (await runnerInUse(layout, other)) !== runner) continue;
+        if (shared.length === 0) continue;
+        await this.#linking.get(other);
+        if ((await runnerInUse(layout, other)) !== runner) continue;
         const message = `${shared.join(' and ')} of ${name} is in use by the microVM ${other} on this host`;
         throw new DriverFailure('Collision', message, true);
       }
