@@ -9,7 +9,7 @@ import { vmIoSchema } from '@n3x/core/model/vm/vm-io';
 import type { ObservedVm } from '@n3x/core/ports/driver';
 import { MOVE_SOCKET } from '@n3x/core/runner/start-arguments';
 import { z } from 'zod';
-import { writeFileAtomically } from '../../base/atomic-file.ts';
+import { syncDirectory, writeFileAtomically } from '../../base/atomic-file.ts';
 import { readFile } from '../../base/disk.ts';
 import { unlessGone } from '../../base/files.ts';
 import { discard } from '../../base/guarded-files.ts';
@@ -50,8 +50,11 @@ export async function readLive(layout: Layout, name: string): Promise<LiveNote> 
 
 /** Changes the record. Durable when it resolves. An empty record removes the file, and so needs no disk space. */
 export async function updateLive(layout: Layout, name: string, change: LiveNote): Promise<void> {
-  const text = JSON.stringify({ ...(await readLive(layout, name)), ...change });
+  const before = await readLive(layout, name);
+  const text = JSON.stringify({ ...before, ...change });
   if (text === '{}') await discard(layout.path(name, LIVE_FILE));
+  // Most starts repeat what the last one has recorded. A crash may have come between that write and its last sync.
+  else if (text === JSON.stringify(before)) await syncDirectory(layout.directory(name));
   else await writeFileAtomically(layout.path(name, LIVE_FILE), `${text}\n`, 0o644);
 }
 
