@@ -64,7 +64,7 @@ import { tellResolved } from './resolved.ts';
 import { keepRoutes } from './routes.ts';
 import { keepShapes } from './shaping.ts';
 import { readSightings } from './sightings.ts';
-import { findSurroundings, type LinkSettings, linkAddresses } from './surroundings.ts';
+import { findSurroundings, type LinkAddress, type LinkSettings, linkAddresses } from './surroundings.ts';
 import { markCommands } from './unmarked-links.ts';
 import type { UserFilter } from './user-filter.ts';
 import { switchRemovals } from './vlan-switch.ts';
@@ -244,9 +244,11 @@ export class NetworkDriver implements NetworkPort {
     // Read first, so that a link which comes meanwhile leads to another sync.
     this.#syncedLinkNames = await linkNames(wanted);
     const bridges = await this.#ownBridges();
-    const listeners = this.#findListeners();
+    // Read once, because that takes longer with each tap.
+    const addresses = linkAddresses();
+    const listeners = this.#findListeners(addresses);
     const firewall = (await this.#options.userFilter?.keep(wanted))?.slice(0, 256);
-    const observed = await this.#syncAndCollectProblems(wanted);
+    const observed = await this.#syncAndCollectProblems(wanted, addresses);
     this.#observed = observed;
     this.#syncedAtMs = performance.now();
     const networkProblems = this.#listProblems(wanted, observed);
@@ -285,8 +287,8 @@ export class NetworkDriver implements NetworkPort {
     ].slice(0, NETWORK_PROBLEMS_MAX);
   }
 
-  #findListeners(): NonNullable<NetworkFacts['listeners']> {
-    const addresses = linkAddresses().flatMap(({ address }) => (address === this.#virtualAddress ? [] : address));
+  #findListeners(all: readonly LinkAddress[]): NonNullable<NetworkFacts['listeners']> {
+    const addresses = all.flatMap(({ address }) => (address === this.#virtualAddress ? [] : address));
     const ports = this.#options.ownPorts?.() ?? [];
     return { addresses: addresses.slice(0, LISTENERS_MAX), ports: ports.slice(0, LISTENERS_MAX) };
   }
@@ -366,11 +368,11 @@ export class NetworkDriver implements NetworkPort {
     return !isDeepStrictEqual(await readSightings(this.#exec, taps), known);
   }
 
-  async #syncAndCollectProblems(wanted: HostNetworks): Promise<readonly ObservedNetwork[]> {
+  async #syncAndCollectProblems(wanted: HostNetworks, addresses: LinkAddress[]): Promise<readonly ObservedNetwork[]> {
     const problems = new Map<string, string>();
     let failure = '';
     try {
-      this.#facts = await this.#syncKernel(wanted, problems);
+      this.#facts = await this.#syncKernel(wanted, addresses, problems);
     } catch (error) {
       failure = describeError(error);
     }
@@ -390,7 +392,7 @@ export class NetworkDriver implements NetworkPort {
    * Changes the kernel's links and tables where they differ, and adds the problems of single networks to `problems`.
    * Rejects with a problem that affects all networks.
    */
-  async #syncKernel(all: HostNetworks, problems: Map<string, string>): Promise<NetworkFacts> {
+  async #syncKernel(all: HostNetworks, addresses: LinkAddress[], problems: Map<string, string>): Promise<NetworkFacts> {
     // First, so that nothing is sent to a peer before it is kept in its VPN.
     await this.#pathTables.keep(all);
     const trunkName = this.#options.trunk;
@@ -433,7 +435,7 @@ export class NetworkDriver implements NetworkPort {
     await endForwarding(before, guardedLinks);
     // A view's server must listen before the tables lead to it.
     await this.#serveNames(this.#viewServers, () => this.#viewServers.serve(wanted));
-    const surroundings = await findSurroundings(this.#options.links ?? { cluster: null, storage: null });
+    const surroundings = await findSurroundings(this.#options.links ?? { cluster: null, storage: null }, addresses);
     const situation = { surroundings, guardedLinks, routedTaps: routedTaps(before), ipv6Reach: await findIpv6Reach() };
     const firewall = await this.#firewall.keep({ ...wanted, lans }, situation);
     await this.#viewServers.prune(wanted);

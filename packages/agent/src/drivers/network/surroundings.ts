@@ -109,11 +109,10 @@ async function defaultRoutes(): Promise<DefaultRoute[]> {
 }
 
 /** Looks at the host. It starts no program. */
-export async function findSurroundings(settings: LinkSettings): Promise<Surroundings> {
+export async function findSurroundings(settings: LinkSettings, addresses = linkAddresses()): Promise<Surroundings> {
   const resolvers = (await linesOf('/etc/resolv.conf')).flatMap(([word, address = '']) =>
     word === 'nameserver' && parseAddress(address) !== undefined ? [address] : [],
   );
-  const addresses = linkAddresses();
   const flannelLinks = addresses.flatMap(({ link }) => (/^flannel(?:-v6)?\.\d+$/.test(link) ? link : []));
   return { closed: closedNetworks(settings, addresses, await defaultRoutes()), resolvers, flannelLinks };
 }

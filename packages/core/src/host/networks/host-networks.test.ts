@@ -144,6 +144,21 @@ t.test('a tap that two flakes name belongs to the VM that runs', (t) => {
   t.end();
 });
 
+t.test('the start of a VM leaves the networks of its host as they are', (t) => {
+  const cluster = lab(['/ip4/192.0.2.1/tcp/7420']);
+  cluster.create('www', { source: { kind: 'inline', interfaces: [{ type: 'tap', network: 'lan' }] } });
+  cluster.assign('www', 1);
+  const before = hostNetworks(cluster.state, 1);
+  t.equal(before.networks[0]?.guests.length, 2);
+  const vm = cluster.state.vm('www');
+  if (vm?.assignment === undefined || vm.assignment === null) throw new Error('it has a host');
+  const status = { ...vm.status, phase: 'running' as const, pid: 7 };
+  const report = { name: vm.name, uid: vm.uid, epoch: vm.assignment.epoch, status };
+  t.match(cluster.apply({ type: 'vmReport', hostId: 1, reports: [report] }), { ok: true });
+  t.equal(JSON.stringify(hostNetworks(cluster.state, 1)), JSON.stringify(before));
+  t.end();
+});
+
 t.test('a VM waits for its networks', (t) => {
   const { state } = lab();
   const vm = state.vm('web');

@@ -74,6 +74,8 @@ function guestsOf(state: ClusterState, hostId: number) {
       gateways.set(on.name, networkGateways);
     }
   }
+  // Their order must not show which of them run, or each start would change the configuration.
+  for (const links of guests.values()) links.sort((a, b) => Number(a.vm > b.vm) - Number(a.vm < b.vm));
   return { guests, gateways };
 }
 
