@@ -48,7 +48,7 @@ t.test('a start sees a microVM that has come since the last one', async (t) => {
   await boot('one');
   await mkdir(layout.directory('foreign'));
   await layout.setLink('foreign', 'booted', join(layout.stateDir, '../two'));
-  await t.rejects(boot('two'), { reason: 'Collision' });
+  t.match(await boot('two').catch((error: unknown) => error), { reason: 'Collision' });
 });
 
 t.test('a start whose link has failed keeps its tap from nobody', async (t) => {
