@@ -1,10 +1,12 @@
 /** What the kernel's events make a host notice, without the looks that a resting host takes now and then. */
-import { mkdtemp, readFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { chmod, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { exec, signalProcess } from '@n3x/agent/base/exec';
 import { AddressWatch } from '@n3x/agent/daemon/address-watch';
 import { NameServer } from '@n3x/agent/drivers/network/name-server';
+import { NetworkDriver } from '@n3x/agent/drivers/network/network-driver';
 import type { HostNetwork } from '@n3x/core/ports/networks';
 import t from 'tap';
 import { until } from '../../e2e/until.ts';
@@ -57,6 +59,44 @@ await inOwnNetwork(t, import.meta.url, async (t) => {
       await until(`it has made up for ${remove}`, PATIENCE_MS, () => host.must('sh', '-c', show).then(() => true));
     }
     t.pass();
+  });
+
+  await t.test('new names and a connected tap need no sync, but a tap that was made anew does', async (t) => {
+    const directory = await mkdtemp('/run/n3x-networks-');
+    await chmod(directory, 0o755);
+    let syncs = 0;
+    const driver = new NetworkDriver({
+      peerId: 'own',
+      directory,
+      syncMs: NEVER_MS,
+      guestKinds: ['veth'],
+      journal: { log: () => undefined },
+      onObserved: () => undefined,
+      exec: (argv, options) => {
+        if (argv.includes('fdb')) syncs += 1;
+        return exec(argv, options);
+      },
+    });
+    t.teardown(() => driver.remove().finally(() => rm(directory, { recursive: true })));
+    const add = 'link add n3-t1x0 type veth peer name guest';
+    const wanted = { networks: [LAN], local: '192.0.2.9', peers: [], names: [], ports: [] };
+    await switched(...add.split(' '));
+    driver.keep(wanted);
+    // The second sync knows the links that the first has made.
+    await driver.observe();
+    const before = syncs;
+    const name = async (name: string, cause: 'start' | 'state') => {
+      driver.keep({ ...wanted, names: [{ name, addresses: ['10.7.0.2'] }] }, cause);
+      const hosts = join(directory, 'names/hosts');
+      await until(`it serves ${name}`, PATIENCE_MS, async () => (await readFile(hosts, 'utf8')).includes(name));
+    };
+    await name('one.lan', 'state');
+    await name('two.lan', 'start');
+    t.equal(syncs, before);
+    // In one step, so that no check finds it missing.
+    execFileSync('ip', ['-batch', '-'], { input: `link delete n3-t1x0\n${add}\n` });
+    await name('three.lan', 'start');
+    t.match(execFileSync('ip', ['link', 'show', 'n3-t1x0'], { encoding: 'utf8' }), /master n3-br42/);
   });
 
   await t.test('a name server that ends', async (t) => {

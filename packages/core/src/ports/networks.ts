@@ -262,9 +262,10 @@ export type NetworkFacts = Pick<
 export interface NetworkPort {
   /**
    * Replaces the wanted network configuration, and checks the host against it immediately. Each change of the outcome
-   * comes back as a `networksObserved` input.
+   * comes back as a `networksObserved` input. With a `cause`, it checks only what that can have changed: after `start`,
+   * a guest may have new taps, and after `state` none has started since the last call.
    */
-  keep(networks: HostNetworks): void;
+  keep(networks: HostNetworks, cause?: 'start' | 'state'): void;
   /**
    * Assigns the cluster's virtual IP to this host until `untilMs` on the lease clock. The assignment then expires, even
    * if n3xd is not running. A value of 0 ends it immediately.

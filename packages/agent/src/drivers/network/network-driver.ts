@@ -105,6 +105,12 @@ export interface NetworkDriverOptions {
   readonly guestKinds?: readonly string[];
 }
 
+/** What a host has after a sync. */
+interface Synced {
+  readonly observed: readonly ObservedNetwork[];
+  readonly facts: NetworkFacts;
+}
+
 /** The `NetworkPort` of a real host. */
 export class NetworkDriver implements NetworkPort {
   readonly #options: NetworkDriverOptions;
@@ -122,10 +128,17 @@ export class NetworkDriver implements NetworkPort {
   #virtualAddress = '';
   #wanted: HostNetworks | undefined;
   readonly #watcher = new Watcher({
-    inspect: () => this.#sync().finally(() => this.#scheduleCheck()),
+    inspect: () => this.#update().finally(() => this.#scheduleCheck()),
     report: ({ observed, facts }) => this.#report(observed, facts),
     onError: (error) => this.#options.journal.log('error', 'network.lookFailed', { error: describeError(error) }),
   });
+  /** Whether the next turn of the watcher is for more than new names or a start, and whether it is for a start. */
+  #needsSync = true;
+  #hasStarted = false;
+  /** The links that the last sync has found, and the networks of its name server. Undefined if it did not get that far. */
+  #connected: { readonly found: FoundLinks; readonly named: HostNetworks['networks'] } | undefined;
+  /** Whether the last sync has met a problem. */
+  #hasProblem = false;
   #timer: NodeJS.Timeout | undefined;
   #linkEvents: NetlinkWatch | undefined;
   #tableEvents: NetlinkWatch | undefined;
@@ -162,7 +175,7 @@ export class NetworkDriver implements NetworkPort {
     );
     this.#firewall = new Firewall(this.#exec, options.directory);
     this.#pathTables = new PathTables(this.#exec, options.directory);
-    if (options.userFilter !== undefined) options.userFilter.onChange = () => void this.#watcher.observe();
+    if (options.userFilter !== undefined) options.userFilter.onChange = () => void this.observe();
     const digest = createHash('sha256').update(options.peerId).digest('hex');
     const mac = ['02', '6e', '33', digest.slice(0, 2), digest.slice(2, 4), digest.slice(4, 6)].join(':');
     const { guestKinds } = options;
@@ -175,16 +188,19 @@ export class NetworkDriver implements NetworkPort {
     });
   }
 
-  keep(networks: HostNetworks): void {
+  keep(networks: HostNetworks, cause?: 'start' | 'state'): void {
     announceGatewayToArrivals(this.#exec, this.#wanted ?? NO_NETWORKS, networks).catch((error) =>
       this.#options.journal.log('warn', 'network.notAnnounced', { message: describeError(error) }),
     );
+    if (cause === 'start') this.#hasStarted = true;
+    if (cause === undefined || !differsOnlyInNames(this.#wanted, networks)) this.#needsSync = true;
     this.#wanted = networks;
     void this.#watcher.observe();
   }
 
   /** Resolves after a sync, which connects new taps. */
   observe(): Promise<void> {
+    this.#needsSync = true;
     return this.#watcher.observe();
   }
 
@@ -206,7 +222,7 @@ export class NetworkDriver implements NetworkPort {
   async outcome(expected: HostNetworks, names: readonly string[]): Promise<string | undefined> {
     const named = (wanted: HostNetworks) => allNetworks(wanted).filter(({ name }) => names.includes(name));
     if (this.#wanted === undefined || !isDeepStrictEqual(named(this.#wanted), named(expected))) return undefined;
-    await this.#watcher.observe();
+    await this.observe();
     if (!Number.isFinite(this.#syncedAtMs)) return undefined;
     const problems = named(expected).flatMap(({ name, guests }) => [
       this.problemOf(name),
@@ -218,7 +234,7 @@ export class NetworkDriver implements NetworkPort {
   /** Stops syncing. The host keeps its networks. */
   async close(): Promise<void> {
     this.#wanted = undefined;
-    await this.#watcher.observe();
+    await this.observe();
     clearTimeout(this.#timer);
     this.#linkEvents?.close();
     this.#tableEvents?.close();
@@ -229,12 +245,45 @@ export class NetworkDriver implements NetworkPort {
   /** Removes all networks from the host, then stops syncing. */
   async remove(): Promise<void> {
     this.#wanted = NO_NETWORKS;
-    await this.#watcher.observe();
+    await this.observe();
     await this.close();
   }
 
+  /**
+   * Syncs, unless only the names are new. The name of a set changes on all hosts whenever one of its VMs becomes ready or
+   * stops. A host with a problem syncs, and so does one whose sightings are due at regular times.
+   */
+  async #update(): Promise<Synced | undefined> {
+    const wanted = this.#wanted;
+    const last = this.#connected;
+    const hasStarted = this.#hasStarted;
+    this.#hasStarted = false;
+    if (this.#needsSync || wanted === undefined || last === undefined || !this.#isCalm) return await this.#sync();
+    // The event of a new tap may come before the end of its start, and has then led to a sync already.
+    if (hasStarted && !(await this.#hasNoNewTap(wanted, last.found).catch(() => false))) return await this.#sync();
+    await this.#serveNames(this.#nameServer, () => this.#nameServer.keep({ ...wanted, networks: last.named }));
+    return this.#isCalm ? undefined : await this.#sync();
+  }
+
+  get #isCalm(): boolean {
+    return !this.#hasProblem && this.#sightings.length === 0 && !this.#nameProblems.get(this.#nameServer);
+  }
+
+  /** Whether the last sync has found and connected each tap that exists now. A tap that was made anew has another index. */
+  async #hasNoNewTap(wanted: HostNetworks, found: FoundLinks): Promise<boolean> {
+    if ((await linkNames(wanted)) !== this.#syncedLinkNames) return false;
+    const taps = tapNames(wanted);
+    const lines = (await run(this.#exec, ['ip', '-oneline', 'link', 'show'])).matchAll(/^(\d+): ([^:@]+).*/gm);
+    return lines.every(
+      ([line, index, name = '']) =>
+        !taps.has(name) || (found.links.get(name)?.ifindex === Number(index) && line.includes(' master ')),
+    );
+  }
+
   /** Brings the host to the wanted networks, and returns what it then has. */
-  async #sync(): Promise<{ observed: readonly ObservedNetwork[]; facts: NetworkFacts } | undefined> {
+  async #sync(): Promise<Synced | undefined> {
+    this.#needsSync = false;
+    this.#connected = undefined;
     const wanted = this.#wanted;
     if (wanted === undefined) return undefined;
     this.#watchKernel(wanted);
@@ -259,7 +308,8 @@ export class NetworkDriver implements NetworkPort {
       this.#facts.shaping,
       ...this.#nameProblems.values(),
     ];
-    if (problems.some(Boolean) || observed.some(({ problem }) => problem !== '')) this.#isStirred = true;
+    this.#hasProblem = problems.some(Boolean) || observed.some(({ problem }) => problem !== '');
+    if (this.#hasProblem) this.#isStirred = true;
     return {
       observed,
       facts: {
@@ -320,7 +370,7 @@ export class NetworkDriver implements NetworkPort {
     if (this.#wanted === undefined) return;
     const untilSightingsMs = this.#sightings.length > 0 ? (this.#options.syncMs ?? SYNC_MS) : Number.POSITIVE_INFINITY;
     const waitMs = this.#hasEvent ? 0 : Math.max(0, Math.min(this.#untilSyncMs, untilSightingsMs));
-    const check = () => this.#syncIfNeeded().catch(() => this.#watcher.observe());
+    const check = () => this.#syncIfNeeded().catch(() => this.observe());
     this.#timer = setTimeout(check, Number.isFinite(this.#syncedAtMs) ? waitMs : RETRY_MS).unref();
   }
 
@@ -351,7 +401,7 @@ export class NetworkDriver implements NetworkPort {
     const hadEvent = this.#hasEvent;
     this.#hasEvent = false;
     if (this.#untilSyncMs <= 0 || (await (hadEvent ? this.#isUrgent(wanted) : this.#hasNewSightings())))
-      void this.#watcher.observe();
+      void this.observe();
     else if (!this.#watcher.isInspecting) this.#scheduleCheck();
   }
 
@@ -496,9 +546,9 @@ export class NetworkDriver implements NetworkPort {
       'bridge',
     );
     await keepRoutes(this.#exec, connected);
-    await this.#serveNames(this.#nameServer, () =>
-      this.#nameServer.keep({ ...wanted, networks: [...networks, ...(wanted.standIns ?? [])] }),
-    );
+    const named = [...networks, ...(wanted.standIns ?? [])];
+    await this.#serveNames(this.#nameServer, () => this.#nameServer.keep({ ...wanted, networks: named }));
+    this.#connected = { found: before, named };
     await tellResolved(this.#exec, wanted, after);
   }
 
@@ -555,6 +605,12 @@ export class NetworkDriver implements NetworkPort {
   }
 }
 
+/** Whether all is the same, apart from what only the main name server reads. Views have servers and rules of their own. */
+function differsOnlyInNames(before: HostNetworks | undefined, now: HostNetworks): boolean {
+  const none = { names: [], shortNames: [] };
+  return now.views === undefined && isDeepStrictEqual({ ...before, ...none }, { ...now, ...none });
+}
+
 /** Names of all links of this host. It starts no program. */
 export async function allLinkNames(): Promise<string[]> {
   return (await readFile(LINKS_FILE, 'utf8')).match(/[^\s:]+(?=:)/g) ?? [];
@@ -565,8 +621,12 @@ async function otherLinkNames(): Promise<string> {
   return (await allLinkNames()).filter((name) => !name.startsWith(LINK_PREFIX)).join();
 }
 
+function tapNames(wanted: HostNetworks): Set<string> {
+  return new Set(allNetworks(wanted).flatMap(({ guests }) => guests.map(({ tap }) => tap)));
+}
+
 /** Names of the taps and links of networks, as text that changes with them. */
 async function linkNames(wanted: HostNetworks): Promise<string> {
-  const taps = new Set(allNetworks(wanted).flatMap(({ guests }) => guests.map(({ tap }) => tap)));
+  const taps = tapNames(wanted);
   return (await allLinkNames()).filter((name) => name.startsWith(LINK_PREFIX) || taps.has(name)).join();
 }

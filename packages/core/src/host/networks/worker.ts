@@ -82,8 +82,9 @@ export class NetworkWorker extends Worker<'networks'> {
     const text = networks === NO_NETWORKS ? '' : JSON.stringify(networks);
     this.#sentIndex = state.index;
     if (text === this.#lastSent) return;
+    const cause = this.#lastSent === undefined ? 'start' : 'state';
     this.#lastSent = text;
     this.#hasNetworks = networks !== NO_NETWORKS;
-    this.host.ports.networks.keep(networks);
+    this.host.ports.networks.keep(networks, cause);
   }
 }
