@@ -24,6 +24,6 @@ t.test('a link of another user is no freeze', async (t) => {
   await lutimes(link, 1_000, 1_000);
   const { uid } = await lstat(link);
   // Only root could give the link away, so n3xd becomes the other user.
-  t.capture(process, 'getuid', () => uid + 1);
+  t.intercept(process, 'getuid', { value: () => uid + 1 });
   t.same(await formerFreezes(state), []);
 });
