@@ -1,7 +1,6 @@
 # Freezes the listed VMs at the deadline, also while the host swaps or its disk stalls. watchdog.sh starts it, and does all
-# other work. It follows locked.pl, and its last argument is the name of its watchdog.
-my ($name) = @ARGV;
-my $parent = getppid;
+# other work. It follows locked.pl, and its last arguments are the name and the pid of its watchdog.
+my ($name, $parent) = @ARGV;
 # The head start of the reader and of watchdog.sh.
 my $DELAY = 3;
 $0 = 'n3x-freezer';

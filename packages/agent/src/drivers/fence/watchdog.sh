@@ -347,7 +347,7 @@ exec >/dev/null 2>&1
 
 # The freezer takes its heap at its start, and never gives it back.
 # shellcheck disable=SC2086
-MALLOC_TOP_PAD_=1048576 LC_ALL=C perl -e "$freezer" "$directory" "$deadline" $calls "$name" &
+MALLOC_TOP_PAD_=1048576 LC_ALL=C perl -e "$freezer" "$directory" "$deadline" $calls "$name" $$ &
 
 # `sleeper` is a long `sleep` that runs, and `rang` says whether the waiter has sent its signal since the last one began.
 sleeper= rang=
