@@ -4,10 +4,11 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { ROOT, read } from '../architecture/sources.ts';
+import { usersPageOf } from './headlines.ts';
 import { foreignLoad, loadBetween, processes } from './machine.ts';
-import { FILES, pageOf, readResults, record } from './page.ts';
+import { FILES, pageOf, readResults, record, writePages } from './page.ts';
 
-if (process.env['N3X_REWRITE'] === '1') writeFileSync(join(ROOT, FILES.page), pageOf(readResults(ROOT)));
+if (process.env['N3X_REWRITE'] === '1') writePages(ROOT, readResults(ROOT));
 
 const RESULT = {
   commit: 'abcd1234',
@@ -35,6 +36,13 @@ function copy(t: Test) {
 
 t.test('the page is what its data gives', async (t) => {
   t.equal(read(FILES.page), pageOf(readResults(ROOT)));
+});
+
+t.test("the manual's table is what the data gives, which must be from one machine", async (t) => {
+  const results = readResults(ROOT);
+  t.equal(read(FILES.usersPage), usersPageOf(results), 'measure all parts of headlines.ts on one machine');
+  const { memory } = results;
+  t.equal(usersPageOf({ ...results, memory: memory && { ...memory, machine: 'another' } }), undefined);
 });
 
 t.test('a part replaces only its section, and the data keeps all its figures', async (t) => {

@@ -1,7 +1,8 @@
-/** Writes docs/reference/measurements.md from the results in measurements.json. */
+/** Writes README.md and the manual's table from the results in measurements.json. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Figure } from './figure.ts';
+import { amountOf, type Figure } from './figure.ts';
+import { usersPageOf } from './headlines.ts';
 import { type Part, SECTIONS, type Section } from './sections.ts';
 
 /** One run of a part. */
@@ -20,17 +21,22 @@ export interface Result {
 /** The last result of each part. */
 export type Results = Readonly<Partial<Record<string, Result>>>;
 
-/** The page and its data, from the root of the repository. */
-export const FILES = { page: 'docs/reference/measurements.md', data: 'tests/bench/measurements.json' } as const;
+/** The pages and their data, from the root of the repository. */
+export const FILES = {
+  page: 'tests/bench/README.md',
+  usersPage: 'docs/reference/measurements.md',
+  data: 'tests/bench/measurements.json',
+} as const;
 /** The highest load at which a result is written. */
 export const LOAD_MAX = 0.25;
 
-const HEAD = `# Measurements
+const HEAD = `# Benchmarks
 
 <!-- Generated from ${FILES.data} and tests/bench/sections.ts. -->
 
 \`npm run bench -- --write\` measures all parts and writes this page. With \`--only PART\` it replaces one section. It needs
 root on Debian, and \`etcd\` on \`PATH\`. Without \`--write\` it only prints. \`${FILES.data}\` has more figures.
+\`tests/bench/headlines.ts\` chooses those of [the manual's table](../../${FILES.usersPage}).
 
 *Load* is the number of cores that other programs kept busy. The command writes nothing if the load before, during or after
 a part is above ${LOAD_MAX}.
@@ -46,10 +52,8 @@ function commonOrigin(results: Results): string | undefined {
   return others.length === 0 ? first : undefined;
 }
 
-function valueText({ value, unit, aim }: Figure): string {
-  const number = value.toLocaleString('en-US', { maximumFractionDigits: Math.abs(value) < 100 ? 2 : 0 });
-  const text = /^1?\/s$/.test(unit) ? `${number}/s` : `${number} ${unit}`.trim();
-  return aim === undefined ? text : `${text} (aim: ${aim})`;
+function valueText(figure: Figure): string {
+  return figure.aim === undefined ? amountOf(figure) : `${amountOf(figure)} (aim: ${figure.aim})`;
 }
 
 /** A figure whose name continues the name before it, such as "writes, p99", joins that row. */
@@ -93,7 +97,14 @@ export function readResults(root: string): Results {
   return JSON.parse(readFileSync(join(root, FILES.data), 'utf8'));
 }
 
-/** Replaces the result of one part in both files. Throws, and writes nothing, if it is not fit for the page. */
+/** Writes both pages. The manual's table stays as it is until its parts are from one machine again. */
+export function writePages(root: string, results: Results): void {
+  writeFileSync(join(root, FILES.page), pageOf(results));
+  const usersPage = usersPageOf(results);
+  if (usersPage !== undefined) writeFileSync(join(root, FILES.usersPage), usersPage);
+}
+
+/** Replaces the result of one part in the data and the pages. Throws, and writes nothing, if it is not fit for the page. */
 export function record(root: string, part: Part, result: Omit<Result, 'load'> & { readonly load: number }): void {
   if (!(result.load <= LOAD_MAX))
     throw new Error(`the load was ${result.load}, above ${LOAD_MAX}: stop other programs`);
@@ -105,5 +116,5 @@ export function record(root: string, part: Part, result: Omit<Result, 'load'> & 
     one.replace(/\n\s+/g, ' '),
   );
   writeFileSync(join(root, FILES.data), `${json}\n`);
-  writeFileSync(join(root, FILES.page), pageOf(results));
+  writePages(root, results);
 }

@@ -1,7 +1,7 @@
 /**
  * The benchmarks, by hand: `npm run bench`. Prints a table to standard error and JSON to standard output.
  * Three hosts on this machine, real processes, disks and sockets; `--only NAME` runs one part.
- * `--write` also puts each result into docs/reference/measurements.md.
+ * `--write` also puts each result into README.md.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -186,7 +186,16 @@ for (const part of wanted) {
   );
 }
 if (values.write) {
-  const changed = git('diff', '--name-only', 'HEAD', '--', 'packages', 'scripts', 'tests', `:!${FILES.data}`);
+  const changed = git(
+    'diff',
+    '--name-only',
+    'HEAD',
+    '--',
+    'packages',
+    'scripts',
+    'tests',
+    ...Object.values(FILES).map((path) => `:!${path}`),
+  );
   if (changed !== '') refuse(`the page names a commit, so commit ${changed.split('\n', 1)} first`);
   // The size of the large cluster must fit the machine, and its figures state it.
   const shortened = Object.keys(process.env).find((name) => /^(N3X_)?BENCH_/.test(name) && name !== 'BENCH_HOSTS');

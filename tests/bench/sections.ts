@@ -1,4 +1,4 @@
-/** The parts of the benchmarks, as docs/reference/measurements.md describes them, and in its order: what guests feel comes first. */
+/** The parts of the benchmarks, as README.md describes them, and in its order: what guests feel comes first. */
 
 /** The section of one part. */
 export interface Section {
@@ -33,7 +33,7 @@ export const SECTIONS = {
   faults: {
     title: 'Failover of VMs',
     about:
-      'Rounds of [the fault test with real processes](../internals/lab.md#the-fault-test-with-real-processes), with three VMs.',
+      'Rounds of [the fault test with real processes](../../docs/internals/lab.md#the-fault-test-with-real-processes), with three VMs.',
   },
   standby: {
     title: 'Failover to a standby host',
@@ -52,7 +52,7 @@ export const SECTIONS = {
   guests: {
     title: "Guests with KVM, compared with Proxmox's options",
     about:
-      "**All of this is nested**: three guests share [an emulated machine with KVM](../internals/lab.md#machines-with-kvm) and one processor. The figures compare the work of their devices, and say nothing about the speed of real hardware. One guest has n3x's runner. One is a plain QEMU with the defaults of qemu-server 9.2.6, but with the host's CPU and raw disks on virtio-blk with an I/O thread. The third has the page cache and no vhost-net, and only the data file has its figures. TCP goes to the host. Medians of 15 interleaved rounds of one second.",
+      "**All of this is nested**: three guests share [an emulated machine with KVM](../../docs/internals/lab.md#machines-with-kvm) and one processor. The figures compare the work of their devices, and say nothing about the speed of real hardware. One guest has n3x's runner. One is a plain QEMU with the defaults of qemu-server 9.2.6, but with the host's CPU and raw disks on virtio-blk with an I/O thread. The third has the page cache and no vhost-net, and only the data file has its figures. TCP goes to the host. Medians of 15 interleaved rounds of one second.",
     hidden: /old runner/,
   },
   networks: {
@@ -79,7 +79,7 @@ export const SECTIONS = {
   quiet: {
     title: 'Hosts with sleeping VMs, compared with etcd',
     about:
-      "[Containers with systemd](../internals/lab.md#real-hosts) and microvm.nix's units. Everything on a host counts but its guests: n3xd, its programs and helpers, the fencing watchdog, PID 1 and the journal. The numbers of VMs are those of the cluster. Each VM has a volume and a tap on a VXLAN. Three are Linux guests with qemu-ga. The others are stubs, whose runners sleep instead of starting QEMU, and half of these may fail over. Wake-ups are the context switches of all threads. Each sample lasts a minute, after half a minute of rest, so it may or may not contain a save of the usage history.",
+      "[Containers with systemd](../../docs/internals/lab.md#real-hosts) and microvm.nix's units. Everything on a host counts but its guests: n3xd, its programs and helpers, the fencing watchdog, PID 1 and the journal. The numbers of VMs are those of the cluster. Each VM has a volume and a tap on a VXLAN. Three are Linux guests with qemu-ga. The others are stubs, whose runners sleep instead of starting QEMU, and half of these may fail over. Wake-ups are the context switches of all threads. Each sample lasts a minute, after half a minute of rest, so it may or may not contain a save of the usage history.",
     needsEtcd: true,
   },
   filling: {
@@ -133,7 +133,7 @@ export const SECTIONS = {
   mirrors: {
     title: 'Writes to a mirror on DRBD',
     about:
-      "One writer overwrites 128 MiB. Both ends are in one emulated machine with one processor, and each has its own virtual disk. So the figures compare the kernel's work, and hardly the disks. Medians of seven interleaved rounds. An image [syncs each write itself](../internals/decisions/mirror-images.md), which doubles the flushes.",
+      "One writer overwrites 128 MiB. Both ends are in one emulated machine with one processor, and each has its own virtual disk. So the figures compare the kernel's work, and hardly the disks. Medians of seven interleaved rounds. An image [syncs each write itself](../../docs/internals/decisions/mirror-images.md), which doubles the flushes.",
   },
   images: {
     title: 'Images',
@@ -258,7 +258,7 @@ export const SECTIONS = {
   costs: {
     title: 'What agents cost a server',
     about:
-      'Processor time of the real transport, for 100 agents and a server that has just started. [The simulator](../internals/decisions/overload.md) takes its costs from here.',
+      'Processor time of the real transport, for 100 agents and a server that has just started. [The simulator](../../docs/internals/decisions/overload.md) takes its costs from here.',
   },
   simulator: {
     title: 'Simulator',
