@@ -263,7 +263,7 @@ if [ ! -e packages/agent/dist/n3xd.mjs ] || [ ! -e packages/cli/dist/n3xctl.mjs 
   node scripts/build.ts || fail 'the bundles could not be built; the last words are above'
 fi
 manual=packages/cli/dist/manual/.digest
-if [ ! -e "$manual" ] || [ -n "$(find docs CHANGELOG.md CONTRIBUTING.md package.json scripts/manual -newer "$manual" | head -n 1)" ]; then
+if [ ! -e "$manual" ] || [ -n "$(find docs CHANGELOG.md package.json scripts/manual -newer "$manual" | head -n 1)" ]; then
   node scripts/manual/run.ts || fail 'the manual could not be built; the last words are above'
 fi
 

@@ -5,15 +5,14 @@ import { hrefOf, html, type Rendered } from './markdown.ts';
 /** Inline scripts and styles are refused, here as by `n3xctl ui`. */
 const POLICY = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:";
 
-function contentsOf(entries: readonly Entry[], { path, parent }: Entry): string {
-  const listed = entries.filter((entry) => entry.parent === CONTENTS);
+function contentsOf(entries: readonly Entry[], { path }: Entry): string {
+  const listed = entries.filter((entry) => entry.path !== CONTENTS);
   const items = listed.map((entry, index) => {
     const before = listed[index - 1];
-    const current = entry.path === path ? 'page' : entry.path === parent && 'true';
     return [
       entry.part === before?.part ? '' : `<p class="part">${html(entry.part)}</p>`,
       entry.group === '' || entry.group === before?.group ? '' : `<p class="group">${html(entry.group)}</p>`,
-      `<a href="${html(hrefOf(path, entry.path))}"${current ? ` aria-current="${current}"` : ''}>${html(entry.title)}</a>`,
+      `<a href="${html(hrefOf(path, entry.path))}"${entry.path === path ? ' aria-current="page"' : ''}>${html(entry.title)}</a>`,
     ].join('');
   });
   return items.join('\n');

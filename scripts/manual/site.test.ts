@@ -11,11 +11,26 @@ const site = siteOf((path) => readFileSync(new URL(`../../${path}`, import.meta.
 const pages: Page[] = JSON.parse(String(site.get(PAGES_FILE.name)).slice(PAGES_FILE.prefix.length));
 const page = (markdown: string) => render('docs/a/b.md', markdown, new Set(['docs/a/b.md', 'docs/c.md']));
 
-t.test('the site has five parts, and every page once', async (t) => {
-  t.same([...new Set(pages.map(({ part }) => part))], ['', 'Start', 'Guides', 'Concepts', 'Reference', 'Internals']);
+t.test('the site has four parts, and every page but the internals once', async (t) => {
+  t.same([...new Set(pages.map(({ part }) => part))], ['', 'Start', 'Guides', 'Concepts', 'Reference']);
   t.same(
     pages.flatMap(({ path }) => (path.startsWith('docs/') ? [path] : [])).sort(),
-    allFiles().filter((path) => /^docs\/.*\.md$/.test(path)),
+    allFiles().filter((path) => /^docs\/(?!internals\/).*\.md$/.test(path)),
+  );
+});
+
+t.test('the manual has under 100,000 words, and each path under 3,000', async (t) => {
+  const wordsOf = (path: string) => read(path).trim().split(/\s+/).length;
+  const words = pages.reduce((sum, { path }) => sum + wordsOf(path), 0);
+  t.ok(words < 100_000, `${words} words`);
+  for (const path of ['docs/start/from-microvm-nix.md', 'docs/start/homelab.md']) t.ok(wordsOf(path) < 3_000, path);
+});
+
+t.test('no page but the contents links to the internals, which are not shipped', async (t) => {
+  const linking = pages.filter(({ path }) => /\]\([^)]*(internals\/|CONTRIBUTING)/.test(read(path)));
+  t.same(
+    linking.map(({ path }) => path),
+    ['docs/README.md'],
   );
 });
 

@@ -12,13 +12,12 @@ import { fileOf, render } from './markdown.ts';
 const INPUTS = [
   'docs',
   'CHANGELOG.md',
-  'CONTRIBUTING.md',
   'package.json',
   'scripts/manual',
   'packages/web/src',
   'packages/cli/src/sdk/manual',
 ];
-const HOME: Entry = { path: CONTENTS, title: 'Contents', topics: '', part: '', group: '', parent: '' };
+const HOME: Entry = { path: CONTENTS, title: 'Contents', topics: '', part: '', group: '' };
 
 function digestOf(root: string): string {
   const hash = createHash('sha256');
@@ -32,7 +31,7 @@ function digestOf(root: string): string {
 
 /** The pages and pictures of the site, by name. `read` gets a path from the root of the repository. */
 export function siteOf(read: (path: string) => Buffer, version: string): Map<string, Uint8Array | string> {
-  const entries = [HOME, ...entriesOf((path) => read(path).toString())];
+  const entries = [HOME, ...entriesOf(read(CONTENTS).toString())];
   const paths = new Set(entries.map(({ path }) => path));
   const files = new Map<string, Uint8Array | string>();
   const pages = entries.map((entry): Page => {

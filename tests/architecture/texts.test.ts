@@ -52,11 +52,13 @@ t.test('every link to a heading finds it', async (t) => {
   t.same(broken, []);
 });
 
-t.test('every page of the manual is in its table of contents exactly once', async (t) => {
-  const listed = [...read('docs/README.md').matchAll(/\]\(([^)#]+)/g)].map(([, link = '']) => join('docs', link));
+t.test('every page of the manual and of the internals is in its table of contents exactly once', async (t) => {
+  const listedIn = (folder: string) =>
+    [...read(`${folder}/README.md`).matchAll(/\]\(([^)#]+)/g)].map(([, link = '']) => join(folder, link));
+  const listed = ['docs', 'docs/internals'].flatMap(listedIn);
   // The decisions have a list of their own, which is tested below.
   const pages = texts.filter((path) => /^docs\/(?!README\.md|internals\/decisions\/(?!README\.md))/.test(path));
-  t.same(listed.filter((path) => path.startsWith('docs/')).sort(), pages, 'docs/README.md has a line for each page');
+  t.same(listed.filter((path) => path.startsWith('docs/')).sort(), pages);
 });
 
 t.test('every module of every package is on the map', async (t) => {

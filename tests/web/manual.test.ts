@@ -25,7 +25,7 @@ async function open(t: Test, file: string, options: Parameters<typeof browser.ne
 }
 
 t.test('the search works with the keyboard, and shows a query only as text', async (t) => {
-  const { page, search } = await open(t, 'internals/decisions/leases.html');
+  const { page, search } = await open(t, 'reference/errors.html');
   await page.keyboard.press('/');
   await page.keyboard.type('restore a VM');
   await page.keyboard.press('Enter');

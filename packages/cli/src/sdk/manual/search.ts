@@ -51,7 +51,7 @@ const BOOST = { title: 4, topics: 3, heading: 3, text: 1 };
 /** Score multiplier for a section whose heading contains the query as a phrase. */
 const PHRASE_WEIGHT = 3;
 /** Score multipliers by part of the manual. Most readers look for a guide. Other parts count 1. */
-const PART_WEIGHTS: Readonly<Record<string, number>> = { Start: 1.5, Guides: 1.5, Internals: 0.6 };
+const PART_WEIGHTS: Readonly<Record<string, number>> = { Start: 1.5, Guides: 1.5 };
 
 /** Reduces a word to its stem, so that "restore", "restores" and "restoring" match. Returns null for a stop word. */
 function stem(word: string): string | null {
