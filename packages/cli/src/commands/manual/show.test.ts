@@ -22,7 +22,7 @@ t.test('a path works as messages print it, and in its short forms', async (t) =>
   const wanted = {
     'guides/failures#the-quorum-is-lost': 'docs/guides/failures.md#the-quorum-is-lost',
     '(docs/guides/image-vms.md).': 'docs/guides/image-vms.md',
-    'live-migration.md': 'docs/guides/live-migration.md',
+    'nixos-vms.md': 'docs/guides/nixos-vms.md',
     // A decision has this name too.
     migration: 'docs/guides/migration.md',
   };
