@@ -83,10 +83,10 @@ t.test('export and import pass through other hosts', async (t) => {
   await ok(third, `vm import ${file} --as moved --no-start`);
   await must('cmp', [await imageOf('db.raw'), await imageOf('moved.raw')]);
   await ok(first, 'vm delete moved --wait');
-  const manual = /```\n(truncate[^`]+)```/.exec(
+  const manual = /```\n(test -f[^`]+)```/.exec(
     await readFile(new URL('../../docs/guides/backups.md', import.meta.url), 'utf8'),
   );
-  const script = manual?.[1]?.replace('20G', '96M').replace('volumes/00', 'volumes/01');
+  const script = manual?.[1]?.replace('20480M', '96M').replace('volumes/00', 'volumes/01');
   await must('sh', ['-ec', `cd "$0"; tar -xf db.tar; ${script}`, directory]);
   await must('cmp', [await imageOf('db.raw'), join(directory, 'data.img')]);
   await flipByte(file);
