@@ -236,7 +236,7 @@ t.test('texts hide VMs of others, and quote the words of commands', async (t) =>
 });
 
 t.test('the manual lists every check', async (t) => {
-  const manual = await readFile(new URL('../../../../../docs/reference/doctor-checks.md', import.meta.url), 'utf8');
+  const manual = await readFile(new URL('../../../../../docs/guides/doctor.md', import.meta.url), 'utf8');
   t.same(
     Object.keys(CHECKS).filter((id) => !manual.includes(`\`${id}\``)),
     [],
