@@ -11,7 +11,7 @@ const QUOTED = /(?:[`"']n3xctl |\bctl\(')([a-z][^`"'#|;&$(),\n]*)/g;
 const IN_BLOCK = /^(?:\$ |sudo )?\s*n3xctl ([a-z][^"'#|;&$()\n]*)/gm;
 
 /** Refusals of the state machine are part of the replicated state, so they keep the words of their release. */
-const MAY_BE_OLD = /^packages\/core\/src\/machine\/|^CHANGELOG\.md$|^docs\/reference\/cli\.md$/;
+const MAY_BE_OLD = /^packages\/core\/src\/machine\/|^CHANGELOG\.md$/;
 
 function problemOf(line: string, mayBeOld: boolean): string | undefined {
   const [words = ''] = line.split(/ -- /);

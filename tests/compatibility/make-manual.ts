@@ -33,6 +33,18 @@ function pathOf(command: Command): string {
   return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
 
+/** A verb with its arguments and its flags. A command to run stands behind all flags. */
+function synopsisOf(command: Command): string {
+  const all = command.registeredArguments;
+  const toRun = all.find((one) => one.name() === 'command' && command.parent?.parent);
+  const own = all.filter((one) => one !== toRun).map((one) => (one.required ? '<x>' : '[x]'));
+  const flags = command.options
+    .filter(({ hidden }) => !hidden)
+    .map(({ flags, mandatory }) => (mandatory ? flags.replace(/^-\w, /, '') : `[${flags.replace(/^-\w, /, '')}]`));
+  const last = toRun === undefined ? [] : [command.usage().includes('[-- ') ? '[-- <x>]' : '-- <x>'];
+  return [pathOf(command), ...own, ...flags, ...last].join(' ');
+}
+
 /** The lines of a page's blocks of code, and its pieces of code within the text. */
 function codeIn(page: string): string[] {
   const block = /^ *```.*?^ *```|^ {4}n3x.*?$/gms;
@@ -84,6 +96,7 @@ for (const command of commands) {
   let help = '';
   command.configureOutput({ writeOut: (text) => (help += text) }).outputHelp();
   code.push(...(help.split('\nExamples:\n')[1]?.split('\n') ?? []));
+  if (pathOf(command).startsWith('n3xctl ') && !command.name().startsWith('__')) code.push(synopsisOf(command));
   for (const { long = '', hidden } of command.options) {
     // A page may name a hidden flag without its verb.
     if (!hidden || (namedFlags.has(long) && !shownFlags.has(long))) code.push(`${pathOf(command)} ${long}`);

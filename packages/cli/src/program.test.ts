@@ -136,7 +136,8 @@ t.test('output that cannot be written is a failure, a reader that has enough is 
   t.same([closed.status, closed.stderr], [0, '']);
 });
 
-t.test('the documentation has every verb, every flag and every exit code', async (t) => {
+// verbs/help.test.ts checks that the help of each verb has all its flags.
+t.test('the documentation has every verb, every common option and every exit code', async (t) => {
   const file = new URL('../../../docs/reference/cli.md', import.meta.url);
   const program = commandTree();
   const [guide = ''] = readFileSync(file, 'utf8').split(/(?<=\n<!-- Generated .* -->\n)/);

@@ -1,4 +1,7 @@
-/** Asks every route with every role, and compares the answers with docs/reference/permissions.md. N3X_REWRITE=1 rewrites its table. */
+/**
+ * Asks every route with every role, and compares the answers with test-permissions.txt, and their summary with
+ * docs/reference/permissions.md. N3X_REWRITE=1 rewrites both.
+ */
 import { readFile, writeFile } from 'node:fs/promises';
 import { request } from 'node:http';
 import { actionName } from '@n3x/core/access/actions';
@@ -14,6 +17,7 @@ import { withData } from './test-data.ts';
 import { requestFor, withoutRestic } from './test-routes.ts';
 
 const PAGE = new URL('../../../../docs/reference/permissions.md', import.meta.url);
+const EXPECTED = new URL('test-permissions.txt', import.meta.url);
 
 /** The requests that need only the action of their route. `private-values.test.ts` has the others. */
 const WEAKEST: Readonly<Record<string, string>> = {
@@ -21,7 +25,34 @@ const WEAKEST: Readonly<Record<string, string>> = {
   [ROUTES.openVmConsole.path]: '/v1/vms/shop.own/console',
 };
 
-t.test('the table in the docs is true', async (t) => {
+/** A cell for each role. P: a grant in the object's project is enough. C: the role needs a grant in the whole cluster. */
+type Answers = { readonly route: Route; readonly cells: readonly string[] };
+
+function routeTable(answers: readonly Answers[]): string {
+  const head = `| route | action | ${ROLE_NAMES.join(' | ')} |\n|---|---|${'---|'.repeat(ROLE_NAMES.length)}\n`;
+  const row = ({ route, cells }: Answers) =>
+    `| \`${route.method} ${route.path}\` | \`${actionName(route.access)}\` | ${cells.join(' | ')} |\n`;
+  return head + answers.map(row).join('');
+}
+
+/** The actions by the roles that have them. An action counts with its most open route, because others need more actions. */
+function actionTable(answers: readonly Answers[]): string {
+  const rolesOf = ({ cells }: Answers) => ROLE_NAMES.filter((_, at) => cells[at] !== '');
+  const sorted = answers.toSorted((a, b) => rolesOf(b).length - rolesOf(a).length);
+  const byAction = Map.groupBy(sorted, ({ route }) => `\`${actionName(route.access)}\``);
+  const groups = Map.groupBy(byAction, ([, [most]]) => {
+    const roles = most === undefined ? [] : rolesOf(most);
+    if (roles.length === 0) return 'none | only on the main socket';
+    return `${roles.join(', ')} | ${most?.cells.includes('P') ? 'project' : 'cluster'}`;
+  });
+  const rows = [...groups].map(([who, own]) => {
+    const actions = own.map(([action]) => action).sort();
+    return `| ${who} | ${actions.join(', ')} |\n`;
+  });
+  return `| roles | grant | actions |\n|---|---|---|\n${rows.join('')}`;
+}
+
+t.test('each role may call the expected routes, and the docs say so', async (t) => {
   const lab = await guarded(t);
   const data = withData(lab);
   const stored = { volume: data.vm('shop.web'), snapshot: data.snapshot('shop.web', 'before-upgrade') };
@@ -58,7 +89,7 @@ t.test('the table in the docs is true', async (t) => {
       sent.end(JSON.stringify(body));
     });
 
-  const rows = [`| route | action | ${ROLE_NAMES.join(' | ')} |`, `|---|---|${'---|'.repeat(ROLE_NAMES.length)}`];
+  const answers: Answers[] = [];
   const withoutKey: string[] = [];
   const withoutGrant: string[] = [];
   const acrossProjects: string[] = [];
@@ -74,14 +105,18 @@ t.test('the table in the docs is true', async (t) => {
     for (const { project, cluster } of callers) {
       cells.push((await may(route, project)) ? 'P' : (await may(route, cluster)) ? 'C' : '');
     }
-    rows.push(`| \`${route.method} ${route.path}\` | \`${actionName(route.access)}\` | ${cells.join(' | ')} |`);
+    answers.push({ route, cells });
   }
   t.same(withoutKey, ['getHealth']);
   t.same(withoutGrant, ['getHealth', 'whoami', 'login', 'logout', 'can']);
   t.same(acrossProjects, ['createKey'], 'apply refuses a key with more rights than its user: see keys.test.ts');
 
   const page = await readFile(PAGE, 'utf8');
-  const expected = `${page.slice(0, page.indexOf('| route |'))}${rows.join('\n')}\n`;
-  if (process.env['N3X_REWRITE'] === '1') await writeFile(PAGE, expected);
-  else t.equal(page, expected);
+  for (const [file, text] of [
+    [EXPECTED, routeTable(answers)],
+    [PAGE, page.slice(0, page.indexOf('| roles |')) + actionTable(answers)],
+  ] as const) {
+    if (process.env['N3X_REWRITE'] === '1') await writeFile(file, text);
+    t.equal(await readFile(file, 'utf8'), text, '`npm run generate` writes the file again');
+  }
 });

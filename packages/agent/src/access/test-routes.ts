@@ -1,19 +1,14 @@
 /** For tests: a valid request for every route. */
-import { readFile } from 'node:fs/promises';
 import type { Route } from '@n3x/core/api/route';
 import { N3xError } from '@n3x/core/base/errors';
 import { OBJECT_KINDS } from '@n3x/core/model/object-kinds';
 import type { TestHost } from '../api/test-cluster.ts';
+import { ROUTE_EXAMPLES } from '../api/test-examples.ts';
 import { newKey, PLAIN } from './test-access.ts';
-
-const api = await readFile(new URL('../../../../docs/reference/api.md', import.meta.url), 'utf8');
-const EXAMPLES = new Map(
-  [...api.matchAll(/^\| `(\S+ \/\S+)` \|.+\| `(.+)` \|$/gm)].map(([, route, text]) => [route, text]),
-);
 
 const grant = { role: 'viewer', project: 'shop' };
 const { secretHash } = newKey();
-/** A route gets the first body that fits its schema, or else its example from the docs. */
+/** A route gets the first body that fits its schema, or else its example. */
 const BODIES = [
   {},
   { spec: PLAIN },
@@ -45,9 +40,9 @@ export function requestFor(route: Route, { volume, snapshot }: Stored, key: stri
     id: '0'.repeat(16),
   };
   const path = route.path.replace(/:(\w+)/g, (_, part) => values[part] ?? 'n1');
-  const example = EXAMPLES.get(`${route.method} ${route.path}`);
-  const query = example?.startsWith('?') ? example : '';
-  const body = route.body && (BODIES.find((one) => route.body?.safeParse(one).success) ?? JSON.parse(example ?? '{}'));
+  const example = ROUTE_EXAMPLES[`${route.method} ${route.path}`];
+  const query = typeof example === 'string' ? example : '';
+  const body = route.body && (BODIES.find((one) => route.body?.safeParse(one).success) ?? example ?? {});
   return { path: `${path}${query}`, body };
 }
 

@@ -4,32 +4,30 @@ import { ROUTES } from '@n3x/core/api/routes';
 import { DEFAULT_TIMEOUT_MS, watchLineSchema } from '@n3x/core/api/schemas';
 import t from 'tap';
 import { TIMEOUT_MS_RANGE } from '../http/request-options.ts';
+import { ROUTE_EXAMPLES } from './test-examples.ts';
 
 const text = await readFile(new URL('../../../../docs/reference/api.md', import.meta.url), 'utf8');
 
-t.test('every route is described, and no other', async (t) => {
-  const described = [...text.matchAll(/^\| `((?:GET|POST|PUT|DELETE) \/\S+)` \|/gm)].map((match) => match[1]);
+const routes = new Map(Object.values<Route>(ROUTES).map((route) => [`${route.method} ${route.path}`, route]));
+
+// openapi.test.ts checks that the OpenAPI document has every route, with its summary.
+t.test('every route that the page names exists', async (t) => {
+  const named = text.match(/(?<=`)(?:GET|POST|PUT|DELETE) \/[^`?\s]+/g) ?? [];
+  t.ok(named.length > 0);
   t.same(
-    described.sort(),
-    Object.values(ROUTES)
-      .map((route) => `${route.method} ${route.path}`)
-      .sort(),
+    named.filter((name) => !routes.has(name)),
+    [],
   );
 });
 
-t.test('each route is described as in the table of routes, with an example that it accepts', async (t) => {
-  const rows = [...text.matchAll(/^\| `(\S+ \/\S+)` \| (.+?) \|(?: `(.+)`)? \|$/gm)];
-  const examples = new Map(rows.map(([, route = '', summary, example]) => [route, { summary, example }]));
-  for (const { method, path, summary, query, body } of Object.values<Route>(ROUTES)) {
-    const route = `${method} ${path}`;
-    const described = examples.get(route);
-    t.equal(described?.summary, summary, route);
-    const example = described?.example;
-    if (example === undefined) continue;
-    const parsed = example.startsWith('?')
-      ? query?.safeParse(Object.fromEntries(new URLSearchParams(example)))
-      : body?.safeParse(JSON.parse(example));
-    t.ok(parsed?.success, `${route}: ${example}`);
+t.test('each example belongs to a route that accepts it', async (t) => {
+  for (const [name, example] of Object.entries(ROUTE_EXAMPLES)) {
+    const { query, body } = routes.get(name) ?? {};
+    const parsed =
+      typeof example === 'string'
+        ? query?.safeParse(Object.fromEntries(new URLSearchParams(example)))
+        : body?.safeParse(example);
+    t.ok(parsed?.success, name);
   }
 });
 

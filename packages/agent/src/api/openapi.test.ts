@@ -1,3 +1,4 @@
+import { actionName } from '@n3x/core/access/actions';
 import type { Route } from '@n3x/core/api/route';
 import { ROUTES } from '@n3x/core/api/routes';
 import { HTTP_STATUS } from '@n3x/core/api/schemas';
@@ -31,6 +32,13 @@ t.test('holds every route and nothing else', async (t) => {
   );
   const wanted = routes.map(([id, route]) => `${id} ${route.method} ${route.path.replace(/:(\w+)/g, '{$1}')}`);
   t.same(found.sort(), wanted.sort());
+});
+
+t.test('tells what each route does, and which action it needs', async (t) => {
+  for (const [id, { path, method, summary, access }] of routes) {
+    const operation = document.paths[path.replace(/:(\w+)/g, '{$1}')]?.[method.toLowerCase()];
+    t.same([operation?.summary, operation?.['x-n3x-access']], [summary, actionName(access)], id);
+  }
 });
 
 t.test('every reference leads somewhere, every tag and id is told once', async (t) => {

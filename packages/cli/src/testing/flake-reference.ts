@@ -12,10 +12,24 @@ import {
 import { flakeGroups, type Group } from '../commands/collection/flake/options.ts';
 import { UNLISTED_HYPERVISORS } from '../sdk/requests/choices.ts';
 import { table } from './reference.ts';
-import { unreadTerminal } from './tree.ts';
+import { allVerbs, unreadTerminal } from './tree.ts';
 
 /** The groups of a collection. */
 export const GROUPS = flakeGroups(unreadTerminal());
+
+const VERBS = new Map(allVerbs().map(({ path, command }) => [path, command]));
+
+/** The verb whose flags are the options of a kind. */
+const VERB_OF_KIND: Readonly<Record<Group['kind'], string>> = {
+  network: 'network create',
+  project: 'project set',
+  backuptarget: 'backup target create',
+  backupschedule: 'backup schedule create',
+  image: 'image create',
+  device: 'device create',
+  vm: 'vm create',
+  vmset: 'vm create',
+};
 
 const TYPE_TEXTS: Readonly<Record<PlainType, string>> = {
   string: 'string',
@@ -72,6 +86,12 @@ function typeText(type: OptionType): string {
   return listed.map((word) => `\`"${word}"\``).join(', ');
 }
 
+/** The help of the flag that an option is named after, as `--help-all` shows it. */
+function helpOfFlag({ flag }: FlakeOption, verb: string): string | undefined {
+  const found = VERBS.get(verb)?.options.find(({ long }) => long === flag?.long);
+  return found?.description.replace(' (repeatable)', '');
+}
+
 function rows(shown: readonly FlakeOption[], all: readonly FlakeOption[], prefix = ''): string[][] {
   return shown.flatMap((option) => {
     const { name, type, help, required } = option;
@@ -87,17 +107,43 @@ function rows(shown: readonly FlakeOption[], all: readonly FlakeOption[], prefix
   });
 }
 
+/** Lists options by their type. The help of a flag has its choices. */
+function listByType(options: readonly FlakeOption[]): string {
+  const label = ({ type }: FlakeOption) => {
+    if (typeof type === 'string') return TYPE_TEXTS[type];
+    return 'choices' in type ? TYPE_TEXTS.string : TYPE_TEXTS.int;
+  };
+  const nameOf = ({ name, type }: FlakeOption) =>
+    `\`${name}\`${typeof type === 'object' && 'range' in type ? ` (${typeText(type)})` : ''}`;
+  return [...Map.groupBy(options, label)].map(([type, own]) => `- ${type}: ${own.map(nameOf).join(', ')}`).join('\n');
+}
+
 function section({ name, kind, options }: Group): string {
   const ofVm = (kind === 'vmset' && GROUPS.find((one) => one.kind === 'vm')?.options) || [];
   const lacking = (these: readonly FlakeOption[], those: readonly FlakeOption[]) =>
     these.filter((one) => one.name !== 'extra' && !those.some((other) => other.name === one.name));
   const notOfSet = lacking(ofVm, options).map((one) => `\`${one.name}\``);
   const intro =
-    ofVm.length === 0 ? '' : `A set has the options of a VM without ${notOfSet.join(' and ')}, and these:\n\n`;
-  return `### ${name}\n\n${intro}${table(['option', 'type', ''], rows(lacking(options, ofVm), options))}`;
+    ofVm.length === 0
+      ? ''
+      : `A set has the options of a VM without ${new Intl.ListFormat('en-GB').format(notOfSet)}, and these:\n\n`;
+  const own = lacking(options, ofVm);
+  const verb = VERB_OF_KIND[kind];
+  const isLikeFlag = (one: FlakeOption) => !one.required && !entryKindOf(one) && one.help === helpOfFlag(one, verb);
+  const alike = own.filter(isLikeFlag);
+  const others = table(
+    ['option', 'type', ''],
+    rows(
+      own.filter((one) => !isLikeFlag(one)),
+      options,
+    ),
+  );
+  const list =
+    alike.length === 0 ? '' : `\n\n\`n3xctl ${verb} --help-all\` explains the other options:\n\n${listByType(alike)}`;
+  return `### ${name}\n\n${intro}${others}${list}`;
 }
 
-/** A table for each group. */
+/** A section for each group. An option that has the help of its flag gets only its name and its type. */
 export function optionTables(): string {
   return GROUPS.map(section).join('\n\n');
 }
