@@ -3,7 +3,10 @@ import { join } from 'node:path';
 import { Command, CommanderError } from 'commander';
 import { type Build, terminal, words } from './verbs.ts';
 
-/** Gives the command tree of the program that a line begins with. `args` are the words after its name. */
+/**
+ * Gives the command tree of the program that a line begins with. `args` are the words after its name. Without them, the
+ * tree has all verbs.
+ */
 export type Parsers = Readonly<Record<string, (args?: readonly string[]) => Command>>;
 
 const PARSED = new Error('parsed');
@@ -49,7 +52,7 @@ export async function parsersOf(root: string): Promise<Parsers> {
   const n3xd = await intercepted(() => import(join(root, 'packages/agent/src/main.ts')));
   const simulator = await intercepted(() => sim.run([], { out: () => undefined, err: () => undefined }));
   return {
-    n3xctl: (args = []) => disarmed(ctl.buildProgram(terminal(), args, args[0] === 'k3s' ? '-V' : undefined)),
+    n3xctl: (args) => disarmed(ctl.buildProgram(terminal(), args, args?.[0] === 'k3s' ? '-V' : undefined)),
     n3xd: () => n3xd,
     'n3x-sim': () => simulator,
   };
