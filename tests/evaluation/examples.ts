@@ -51,7 +51,9 @@ async function evaluateModule(nix: Nix, text: string): Promise<void> {
   const web = text.includes('services.n3x.web') && !text.includes('guest-web') ? WEB_GUEST : '';
   const wiki = text.startsWith('services.n3x.collection.vms.wiki.') ? WIKI : '';
   const system = `lib.nixosSystem { modules = [ ${base} ${web} ${wiki} (${withServicesOf(text)}) (import ./example.nix n3x) ]; }`;
-  await evaluateSystem(nix, system, { 'example.nix': `n3x: ${module}` });
+  // The reader has a copy of n3x beside the file.
+  const imported = module.replace('./n3x/nix/module.nix', 'n3x.nixosModules.default');
+  await evaluateSystem(nix, system, { 'example.nix': `n3x: ${imported}` });
 }
 
 /** A flake with NixOS systems. The files that it imports are those that its reader has for each machine. */

@@ -68,7 +68,7 @@ for (const [name, colorScheme, width] of [
     };
     await search('snapshot');
     await check('search');
-    for (const file of ['first-cluster', 'status']) {
+    for (const file of ['from-microvm-nix', 'status']) {
       await page.goto(urlOf(`start/${file}.html`));
       await check(file);
     }
