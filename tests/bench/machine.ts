@@ -24,6 +24,11 @@ export function loadBetween(before: string, after: string): number {
   return round(busy * (after.match(/^cpu\d/gm)?.length ?? 1), 2);
 }
 
+/** Seconds of processor time that a hypervisor has withheld from this machine, according to a text of `/proc/stat`. */
+export function stolenSeconds(stat = readFileSync('/proc/stat', 'utf8')): number {
+  return Number(stat.split(/\s+/, 9)[8]) / TICKS_PER_SECOND;
+}
+
 /** The load while this process does nothing. It waits up to 30 s for a quiet machine. */
 export async function restingLoad(): Promise<number> {
   for (let sample = 1; ; sample++) {

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { ROOT, read } from '../architecture/sources.ts';
 import { usersPageOf } from './headlines.ts';
-import { foreignLoad, loadBetween, processes } from './machine.ts';
+import { foreignLoad, loadBetween, processes, stolenSeconds } from './machine.ts';
 import { FILES, pageOf, readResults, record, writePages } from './page.ts';
 
 if (process.env['N3X_REWRITE'] === '1') writePages(ROOT, readResults(ROOT));
@@ -91,6 +91,7 @@ t.test('the load counts all time but idle time, in cores', async (t) => {
   const before = stat('100 0 50 1000 10 0 0 0 0 0');
   t.equal(loadBetween(before, stat('100 0 50 1600 10 0 0 0 0 0')), 0);
   t.equal(loadBetween(before, stat('160 30 80 1420 40 0 0 30 60 0')), 0.6, 'the time of guests is part of user time');
+  t.equal(stolenSeconds(stat('160 30 80 1420 40 0 0 30 60 0')), 0.3);
 });
 
 t.test('the load during a part counts other programs, also those that have ended, and not its own work', async (t) => {

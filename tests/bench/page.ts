@@ -11,7 +11,7 @@ export interface Result {
   readonly machine: string;
   /** The program with which the part compares n3x, and its version. */
   readonly peer?: string;
-  /** The cores that other programs kept busy. */
+  /** The cores that other programs kept busy, or that a hypervisor withheld. */
   readonly load: string;
   /** How long the run took. */
   readonly seconds?: number;
