@@ -13,7 +13,6 @@ const HEADLINES: readonly (readonly [text: string, part: Part, figure: string])[
   ['The same among 300 VMs', 'filling', 'a start among 300 VMs'],
   ['From power-on until the processes of 100 VMs run', 'filling', 'from power-on until 100 VMs run'],
   ["For comparison: the same with microvm.nix's units alone", 'filling', 'from power-on until 100 VMs run, with'],
-  ["From a host's fault until its VM starts on another host, median", 'faults', "from a host's fault"],
   ['`vm list` with 10 VMs', 'startup', 'vm list with 10 VMs'],
   ["Completing a VM's name", 'startup', "completion of a VM's name"],
 ];
@@ -38,9 +37,6 @@ All hosts share one virtual machine with Debian: ${machine}.
 |---|---|
 ${rows.join('\n')}
 
-The failover was measured without [the kernel's watchdog](../guides/failover.md#let-the-kernel-reset-a-host), which adds 5.5 s.
-The guest's boot comes on top, and so does [the wait before a loss](../guides/replication.md#the-wait-before-a-loss).
-
-In the repository, \`tests/bench/README.md\` has the methods, and further figures on backups, replicas, migrations and networks.
+In the repository, \`tests/bench/README.md\` has the methods, and further figures on failovers, backups, replicas, migrations and networks.
 `;
 }
