@@ -40,6 +40,7 @@ stdenvNoCC.mkDerivation {
     fileset = lib.fileset.difference (lib.fileset.unions [
       ../package.json
       ../CHANGELOG.md
+      ../CONTRIBUTING.md
       ../docs
       ../scripts/build.ts
       ../scripts/page.ts
@@ -78,7 +79,7 @@ stdenvNoCC.mkDerivation {
       cp -r packages/agent/dist "$out/lib/n3x/packages/agent/"
       cp -r packages/cli/dist "$out/lib/n3x/packages/cli/"
     )
-    rm -r scripts packages/web docs CHANGELOG.md
+    rm -r scripts packages/web docs CHANGELOG.md CONTRIBUTING.md
     mkdir -p "$out/share/n3x" "$out/share/doc"
     mv packages/cli/dist/manual "$out/share/doc/n3x"
     ln -s "$out/share/doc/n3x" packages/cli/dist/manual

@@ -56,9 +56,11 @@ t.test('every link of the site leads to a file and an anchor of it', async (t) =
 });
 
 t.test('every page and anchor that a program, a Nix module or an alert names is in the manual', async (t) => {
+  // Comments of Nix and shell may name the internals too.
+  const textOf = (path: string) => withoutComments(read(path)).replace(/^ *#.*docs\/internals\/.*/gm, '');
   const named = allFiles()
     .filter((path) => /^(packages|nix)\/.*(?<!\.test)\.(ts|nix|sh|yml|json|service)$/.test(path))
-    .flatMap((path) => [...withoutComments(read(path)).matchAll(/(?<![\w/])(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)]);
+    .flatMap((path) => [...textOf(path).matchAll(/(?<![\w/])(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)]);
   const missing = named.filter(
     ([, path, anchor = '']) => !pages.find((one) => one.path === path)?.sections.some((one) => one.anchor === anchor),
   );

@@ -37,7 +37,7 @@ export async function run(args: readonly string[], output: ProgramOutput): Promi
     .version(manifest.version)
     .addHelpText(
       'after',
-      '\nExit codes: 0 passed, 1 a rule was violated or a planted bug was missed, 2 wrong usage, 3 the simulator failed.\nMore in docs/internals/simulation.md.',
+      "\nExit codes: 0 passed, 1 a rule was violated or a planted bug was missed, 2 wrong usage, 3 the simulator failed.\nThe repository's folder docs/internals has more.",
     )
     .exitOverride()
     .configureOutput({
