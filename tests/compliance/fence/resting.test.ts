@@ -37,8 +37,8 @@ async function restingHost(t: Test) {
     return Number(found);
   };
   const waiter = await child('n3x-waiter', /./);
-  // Its short sleeps have a fraction.
-  const sleeper = await child('sleep', /^[^.]+$/);
+  // Its short sleeps have two decimals.
+  const sleeper = await child('sleep', /\.\d(?!\d)/);
   return { host, deadline, watchdog, waiter, sleeper };
 }
 

@@ -365,11 +365,12 @@ while :; do
   replaced && { end_sleeper; exit 0; }
   look
   # A long sleep ends three seconds before the deadline, whatever the waiter does. Its signal only interrupts the wait.
-  seconds=$(((deadline - now) / 100 - 3))
-  if [ -n "$sleeper$rang" ] && [ $seconds -gt 0 ]; then
+  tenths=$(((deadline - now) / 10 - 30))
+  [ $tenths -le 600 ] || tenths=600
+  if [ -n "$sleeper$rang" ] && [ $tenths -gt 2 ]; then
     if [ -z "$sleeper" ]; then
       rang=
-      sleep $((seconds > 60 ? 60 : seconds)) &
+      sleep "$((tenths / 10)).$((tenths % 10))" &
       sleeper=$!
     fi
     wait "$sleeper"
