@@ -72,7 +72,7 @@ async function isSecondName(path: string, { image }: FoundVolume): Promise<boole
 
 /** Takes the data of a volume from its site, unless others may still need it there. */
 async function vacate({ store }: DeclaredHost, volume: FoundVolume): Promise<void> {
-  await store.change(volume, async (found) => {
+  await store.changeIfThere(volume, async (found) => {
     if (found.stamp.fsType === 'share') await unmountShare(found.image);
     // A move is refused for such a folder, and its VM then starts here again.
     if (found.site?.isInVmDirectory !== true && found.site !== undefined && (await whyFixed(found.site.path))) return;
@@ -114,7 +114,7 @@ async function unlinkSecondName(store: VolumeStore, uid: string, path: string): 
 async function displaceVolumes({ store }: DeclaredHost, path: string, own: string): Promise<void> {
   for (const volume of await store.withPaths()) {
     if (volume.site?.path !== path || volume.uid === own) continue;
-    await store.change(volume, async (found) => {
+    await store.changeIfThere(volume, async (found) => {
       if (store.vacates(found)) await park(found.sited);
       const site = await readSite(found.directory);
       if (site?.state === 'parked' && isInside(site)) await toPool(found.sited, site);

@@ -33,6 +33,23 @@ await t.test('on one file system, an image is not copied in either direction', a
   t.equal(host.sh("stat -c '%i %h' var.img"), `${inode} 1`);
 });
 
+await t.test('a guest starts while the volumes that it has given back are removed', async (t) => {
+  const host = await DataHost.create(t, { vms: 'ext4' });
+  const data = host.data();
+  for (const volume of BOTH) await host.adopt(volume);
+  await host.start(BOTH);
+  for (const volume of BOTH) await host.release(volume);
+  const withPaths = host.store.withPaths.bind(host.store);
+  const listings = t.capture(host.store, 'withPaths', async (among) => {
+    const listed = await withPaths(among);
+    for (const volume of BOTH) await host.store.remove(volume);
+    return listed;
+  });
+  await host.start([]);
+  t.not((await listings()[0]?.returned)?.length ?? 0, 0, 'the start has found them');
+  t.equal(host.data(), data);
+});
+
 for (const flag of ['+C', '-C']) {
   await t.test(`between subvolumes of btrfs, an image with ${flag} shares its blocks`, async (t) => {
     const host = await DataHost.create(t, { vms: 'btrfs' });

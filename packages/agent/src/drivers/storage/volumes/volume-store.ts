@@ -237,11 +237,23 @@ export class VolumeStore {
   /** Runs `work` in the volume's turn, once no move of its data is half done. Rejects with `VolumeMissing`. */
   change<T>(volume: Pick<HostVolume, 'uid' | 'pool'>, work: (found: FoundVolume) => Promise<T>): Promise<T> {
     return this.#inTurn(volume.uid, async () => {
-      let found = await this.find(volume);
-      if (found?.site !== undefined && (await settleSite(found.sited))) found = await this.find(volume);
+      const found = await this.#findSettled(volume);
       if (found === undefined) throw new DriverFailure('VolumeMissing', `volume ${volume.uid} is gone`, true);
       return await work(found);
     });
+  }
+
+  /** Like {@link change}, for a volume from a listing. That may have been removed since, and then needs no work. */
+  changeIfThere(volume: Pick<HostVolume, 'uid' | 'pool'>, work: (found: FoundVolume) => Promise<void>): Promise<void> {
+    return this.#inTurn(volume.uid, async () => {
+      const found = await this.#findSettled(volume);
+      if (found !== undefined) await work(found);
+    });
+  }
+
+  async #findSettled(volume: Pick<HostVolume, 'uid' | 'pool'>): Promise<FoundVolume | undefined> {
+    const found = await this.find(volume);
+    return found?.site !== undefined && (await settleSite(found.sited)) ? await this.find(volume) : found;
   }
 
   /**
@@ -657,7 +669,7 @@ export class VolumeStore {
   /** Finishes what a crash has interrupted: a move between a site and its stash, or the unpacking of a share. */
   async #finishMoves(volume: Pick<HostVolume, 'uid' | 'pool'>, directory: string): Promise<void> {
     const found = await this.find(volume).catch(() => undefined);
-    if (found?.site !== undefined) await this.change(volume, async () => undefined);
+    if (found?.site !== undefined) await this.changeIfThere(volume, async () => undefined);
     if (found?.stamp.fsType === 'folder' && (await exists(found.image))) await found.driver.remove(directory);
   }
 
