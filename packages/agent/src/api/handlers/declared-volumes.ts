@@ -141,6 +141,11 @@ export async function giveVolumesBack(call: Call<'releaseVm'>, vm: Vm): Promise<
     }
     await sleep(POLL_MS);
   }
-  const failure = knownVm(call.stateNow(), name).transferFailure;
+  const { transferFailure: failure, power, status } = knownVm(call.stateNow(), name);
   if (failure !== undefined) throw new N3xError('N3X_DRIVER', `VM ${name} keeps its volumes: ${failure.message}`);
+  // After the release, nothing would start the guest that n3x has stopped.
+  if (power === 'running' && vm.status.pid !== undefined && status.pid === undefined) {
+    const message = `VM ${name} has its data back, but has not started again: see \`n3xctl vm show ${name}\`, or repeat \`n3xctl vm release ${name}\` to hand it back as it is`;
+    throw new N3xError('N3X_DRIVER', message, { details: { name } });
+  }
 }
