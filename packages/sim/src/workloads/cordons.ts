@@ -15,10 +15,10 @@ type Cordon = Extract<Command, { type: 'hostSet' }>;
 export function startCordons(workload: Workload, world: World, random: Random, trace: Trace): SimulatedUsers<Cordon> {
   const users = new SimulatedUsers<Cordon>(world, random, trace, {
     name: 'cordon',
-    pauseMs: 1_500,
+    pauseMs: 500,
     choose: (state, _through, pick) => {
       const name = state.vmCount < 3 ? undefined : pick([...state.hosts()])?.name;
-      return name === undefined ? [] : [{ type: 'hostSet', name, cordoned: random.below(6) > 0 }];
+      return name === undefined ? [] : [{ type: 'hostSet', name, cordoned: random.below(20) > 0 }];
     },
     text: ({ name, cordoned }) => `${cordoned ? 'cordons' : 'uncordons'} ${name}`,
   });

@@ -188,7 +188,7 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     name: 'cordons',
     summary: 'VMs that may fail over, while users cordon most hosts',
     clients: 2,
-    pauseMs: 800,
+    pauseMs: 2_000,
     membership: false,
     cordons: true,
     next: (source) => vmWrite(source, 'running'),
