@@ -50,6 +50,7 @@ let
     "nftables"
     "openssh"
     "perl"
+    "rsync"
     "smartmontools"
     "socat"
     "util-linux"
