@@ -40,13 +40,15 @@ await t.test('a guest starts while the volumes that it has given back are remove
   await host.start(BOTH);
   for (const volume of BOTH) await host.release(volume);
   const withPaths = host.store.withPaths.bind(host.store);
-  const listings = t.capture(host.store, 'withPaths', async (among) => {
+  let found = 0;
+  t.capture(host.store, 'withPaths', async (among) => {
     const listed = await withPaths(among);
+    found += listed.length;
     for (const volume of BOTH) await host.store.remove(volume);
     return listed;
   });
   await host.start([]);
-  t.not((await listings()[0]?.returned)?.length ?? 0, 0, 'the start has found them');
+  t.not(found, 0, 'the start has found them');
   t.equal(host.data(), data);
 });
 
