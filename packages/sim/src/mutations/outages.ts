@@ -57,7 +57,7 @@ export const OUTAGE_MUTATIONS: readonly Mutation[] = [
   bug(
     'return-is-new-placement',
     'a cordon ends a frozen VM that no other host has taken',
-    { ...AWAY, workload: 'cordons' },
+    { ...AWAY, workload: 'lasting-cordons' },
     { find: 'return isEmptied(host);', replace: 'return true;' },
   ),
   bug(

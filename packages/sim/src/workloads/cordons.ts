@@ -13,12 +13,13 @@ type Cordon = Extract<Command, { type: 'hostSet' }>;
  * VMs.
  */
 export function startCordons(workload: Workload, world: World, random: Random, trace: Trace): SimulatedUsers<Cordon> {
+  const { pauseMs = 0, uncordonOneIn = 1 } = workload.cordons ?? {};
   const users = new SimulatedUsers<Cordon>(world, random, trace, {
     name: 'cordon',
-    pauseMs: 500,
+    pauseMs,
     choose: (state, _through, pick) => {
       const name = state.vmCount < 3 ? undefined : pick([...state.hosts()])?.name;
-      return name === undefined ? [] : [{ type: 'hostSet', name, cordoned: random.below(20) > 0 }];
+      return name === undefined ? [] : [{ type: 'hostSet', name, cordoned: random.below(uncordonOneIn) > 0 }];
     },
     text: ({ name, cordoned }) => `${cordoned ? 'cordons' : 'uncordons'} ${name}`,
   });

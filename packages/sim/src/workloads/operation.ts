@@ -102,8 +102,8 @@ export interface Workload {
   readonly reinstalls?: true;
   /** Adds users who place VMs by hand. */
   readonly placers?: true;
-  /** Whether users cordon hosts. */
-  readonly cordons?: true;
+  /** Adds users who cordon hosts: their pause in ms, and how rarely they uncordon one instead. */
+  readonly cordons?: { readonly pauseMs: number; readonly uncordonOneIn: number };
   /** Adds clients of a network with few addresses. */
   readonly networks?: true;
   /** Adds users who manage sets of VMs. */

@@ -188,9 +188,9 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     name: 'cordons',
     summary: 'VMs that may fail over, while users cordon most hosts',
     clients: 2,
-    pauseMs: 2_000,
+    pauseMs: 800,
     membership: false,
-    cordons: true,
+    cordons: { pauseMs: 1_500, uncordonOneIn: 6 },
     next: (source) => vmWrite(source, 'running'),
   },
   deploys: {
@@ -202,5 +202,14 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     deploys: true,
     data: 'replicas',
     next: vmRead,
+  },
+  'lasting-cordons': {
+    name: 'lasting-cordons',
+    summary: 'like cordons, with VMs that seldom change and hosts that nearly all stay cordoned',
+    clients: 2,
+    pauseMs: 2_000,
+    membership: false,
+    cordons: { pauseMs: 500, uncordonOneIn: 20 },
+    next: (source) => vmWrite(source, 'running'),
   },
 };
