@@ -213,7 +213,7 @@ export const ADOPTION_ROUTES = routeTable('hosts', {
     summary: 'Stop managing a VM, and leave it running on its host',
     description:
       'n3x forgets the VM. Its process and files stay on the host as a plain microvm.nix microVM. ' +
-      'Volumes for its own images and shares go back into its directory first, which restarts the guest. If that takes long, the error has `isTransferring`: repeat the request.',
+      'Volumes for its own images and shares go back into its directory first, which restarts the guest. If that or a start of the guest takes long, the error has `isTransferring`: repeat the request.',
     access: { action: 'govern', resource: 'vm', verb: 'release' },
     params: z.strictObject({ name: vmNameSchema }),
     query: changeQuerySchema,

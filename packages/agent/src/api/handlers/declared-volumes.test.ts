@@ -24,3 +24,18 @@ t.test('a release ends with an error if the guest that it has stopped does not s
   await t.resolves(release(RUNNING, RUNNING));
   await t.resolves(release(FAILED, FAILED), 'one that did not run is handed back as it is');
 });
+
+t.test('a repeated release waits for the start that follows the transfer', async (t) => {
+  const STARTING = { phase: 'starting', observedGeneration: 1 };
+  /** Returns the statuses that it has not waited for. The last one stays. */
+  const repeat = async (statuses: object[], reachable = true, timeoutMs = 60_000) => {
+    const vm = { name: 'wiki', power: 'running', generation: 1, assignment: { hostId: 1 } };
+    const next = () => (statuses.length > 1 ? statuses.shift() : statuses[0]);
+    const state = { vm: () => ({ ...vm, status: next() }), host: () => ({ reachable }) };
+    await giveVolumesBack({ timeoutMs, signal: {}, stateNow: () => state } as never, vm as never);
+    return statuses;
+  };
+  t.same(await repeat([{ phase: 'stopped', observedGeneration: 0 }, STARTING, RUNNING, FAILED]), [FAILED]);
+  await t.rejects(repeat([STARTING], true, 1), { code: 'N3X_CONFLICT', details: { isTransferring: true } });
+  t.same(await repeat([STARTING, RUNNING, FAILED], false), [RUNNING, FAILED], 'a host that is down starts nothing');
+});

@@ -9,6 +9,7 @@ import type { RouteResult } from '@n3x/core/api/routes';
 import { N3xError } from '@n3x/core/base/errors';
 import { isBusy } from '@n3x/core/machine/activity/busy';
 import { inForce } from '@n3x/core/machine/in-force';
+import type { ClusterState } from '@n3x/core/machine/state/state';
 import { adoptionRefusalText, placesToAdopt } from '@n3x/core/machine/volume/transfer';
 import { noteFields } from '@n3x/core/model/note';
 import type { Vm } from '@n3x/core/model/vm/vm';
@@ -120,27 +121,44 @@ function isUnsettled({ volumeTransfer, power, status, generation }: Vm): boolean
   return power === 'running' && status.pid === undefined && ['building', 'starting'].includes(status.phase);
 }
 
+/** Whether the host of a VM is about to start its guest. After a release, nothing would. */
+function isAboutToStart(state: ClusterState, vm: Vm): boolean {
+  const isStopped = vm.power === 'running' && vm.status.pid === undefined;
+  const isUp = state.host(vm.assignment?.hostId)?.reachable === true;
+  // The release itself refuses a busy VM, and names the activity.
+  return isStopped && isUp && isUnsettled(vm) && !isBusy(state, vm, 'release');
+}
+
+/** Waits while `isWaiting`, for half of the request's time. The other half is for the release itself. */
+async function waitToRelease(call: Call<'releaseVm'>, name: string, what: string, isWaiting: (vm: Vm) => boolean) {
+  const deadline = performance.now() + call.timeoutMs / 2;
+  while (isWaiting(knownVm(call.stateNow(), name))) {
+    if (call.signal.aborted || performance.now() > deadline) {
+      const details = { name, isTransferring: true };
+      throw new N3xError('N3X_CONFLICT', `${what}: repeat \`n3xctl vm release ${name}\``, { details });
+    }
+    await sleep(POLL_MS);
+  }
+}
+
 /**
  * The first half of `vm release`, which ends the cluster's management of a VM: moves the data of its declared volumes
  * back to the VM's directory. Resolves once that is done, and the guest runs again if it should.
  */
 export async function giveVolumesBack(call: Call<'releaseVm'>, vm: Vm): Promise<void> {
   const { name } = vm;
-  if (vm.deleting || declaredVolumes(vm).length === 0) return;
+  if (vm.deleting) return;
+  // This may be the repetition of a request whose transfer has ended meanwhile.
+  if (declaredVolumes(vm).length === 0)
+    return await waitToRelease(call, name, `VM ${name} is still starting`, (now) =>
+      isAboutToStart(call.stateNow(), now),
+    );
   const command = { type: 'vmRelease', name, ...condition(call) } as const;
   // Use a new request id, because the caller's id is needed for the release that follows. Repeating this command
   // changes nothing.
   const { index } = await call.backend.command(command, { ...call.options(command), requestId: randomUUID() });
-  // The other half of the time is for the release itself.
-  const deadline = performance.now() + call.timeoutMs / 2;
   await call.stateAt(index);
-  while (isUnsettled(knownVm(call.stateNow(), name))) {
-    if (call.signal.aborted || performance.now() > deadline) {
-      const message = `the data of VM ${name} is still being moved back to its directory: repeat \`n3xctl vm release ${name}\``;
-      throw new N3xError('N3X_CONFLICT', message, { details: { name, isTransferring: true } });
-    }
-    await sleep(POLL_MS);
-  }
+  await waitToRelease(call, name, `the data of VM ${name} is still being moved back to its directory`, isUnsettled);
   const { transferFailure: failure, power, status } = knownVm(call.stateNow(), name);
   if (failure !== undefined) throw new N3xError('N3X_DRIVER', `VM ${name} keeps its volumes: ${failure.message}`);
   // After the release, nothing would start the guest that n3x has stopped.
