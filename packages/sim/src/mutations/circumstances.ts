@@ -25,3 +25,12 @@ export const TIGHT_LEASES: Rewrite = {
 export function shortLogs(): Tampering & { options(options: LoopOptions): LoopOptions } {
   return { options: (options) => ({ ...options, compactAfterEntries: 40, keepEntries: 25 }) };
 }
+
+/** Like {@link shortLogs}, on links that deliver each piece of a snapshot twice. */
+export function doubledPieces(): Tampering {
+  return {
+    ...shortLogs(),
+    input: (_host, input) =>
+      input.type === 'received' && input.message.type === 'snapshotChunk' ? [input, input] : [input],
+  };
+}

@@ -1,12 +1,12 @@
 /** Planted bugs of snapshots: sending, assembling, and the log afterwards. */
-import { SMALL_PIECES, shortLogs } from './circumstances.ts';
+import { doubledPieces, SMALL_PIECES } from './circumstances.ts';
 import { bug, type Mutation } from './mutation.ts';
 /** The planted bugs of snapshots. */
 export const SNAPSHOT_MUTATIONS: readonly Mutation[] = [
   bug(
     'piece-taken-twice',
     'a piece that comes twice counts as the next one',
-    { budget: 60, workload: 'writes', make: shortLogs },
+    { budget: 60, workload: 'writes', make: doubledPieces },
     { find: 'chunk.offset !== staging.next ||', replace: '' },
     SMALL_PIECES,
   ),
