@@ -2,4 +2,4 @@
 import { testLogs } from './log-tests.ts';
 
 testLogs('66b8f75', 2);
-testLogs('5c191af5', 8);
+testLogs('b231e4ad', 9);

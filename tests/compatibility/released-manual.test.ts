@@ -1,21 +1,4 @@
-/** Every command in the manual of the last release still parses. `make-manual.ts` collects them. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import t from 'tap';
-import { parsersOf, refusalOf } from './parsers.ts';
+/** The commands in the manual of the last release still parse. */
+import { testManual } from './manual-tests.ts';
 
-const parsers = await parsersOf(join(import.meta.dirname, '../..'));
-const lines = readFileSync(new URL('5c191af5/manual.txt', import.meta.url), 'utf8').split('\n');
-
-for (const program of Object.keys(parsers)) {
-  t.test(program, async (t) => {
-    const own = lines.filter((line) => line.startsWith(`${program} `));
-    const refused: string[] = [];
-    for (const line of own) {
-      const refusal = await refusalOf(parsers, line);
-      if (refusal !== undefined) refused.push(`${line}: ${refusal.message}`);
-    }
-    t.same(refused, [], `its ${own.length} lines parse`);
-    t.match(await refusalOf(parsers, `${own.at(-1)} --nonsense`), { code: 'commander.unknownOption' });
-  });
-}
+testManual('b231e4ad');

@@ -13,9 +13,10 @@ import { z } from 'zod';
 import { outlineOf, type ReleasedSchemas, storedOutline } from './outline.ts';
 import { unmarkedChanges } from './unmarked.ts';
 
-const released = globSync('*/schemas.json.gz', { cwd: import.meta.dirname })
-  .map((path): ReleasedSchemas => JSON.parse(gunzipSync(readFileSync(join(import.meta.dirname, path))).toString()))
-  .find(({ format }) => format === COMMAND_FORMATS[0]);
+const stored = globSync('*/schemas.json.gz', { cwd: import.meta.dirname }).map(
+  (path): ReleasedSchemas => JSON.parse(gunzipSync(readFileSync(join(import.meta.dirname, path))).toString()),
+);
+const released = stored.find(({ format }) => format === COMMAND_FORMATS[0]);
 if (released === undefined) throw new Error(`format ${COMMAND_FORMATS[0]} has no schemas`);
 const today = outlineOf(commandSchema);
 for (const [type, format] of COMMAND_SINCE) {
@@ -25,6 +26,13 @@ for (const [type, format] of COMMAND_SINCE) {
 t.test('all that the last release lacks says `since`', async (t) => {
   t.strictSame(unmarkedChanges(released.commands, today), []);
 });
+
+for (const { format, commands, envelope } of stored.filter((one) => one.format === COMMAND_FORMATS[1])) {
+  t.test(`format ${format} is frozen, so a change needs the next one: see CONTRIBUTING.md`, async (t) => {
+    const outlines = [commandSchema, proposalSchema.omit({ command: true })].map(storedOutline);
+    t.strictSame(JSON.parse(JSON.stringify(outlines)), [commands, envelope]);
+  });
+}
 
 t.test('a new command without `since` is named, and so is an old one with it', async (t) => {
   const unmarked = outlineOf(commandSchema);

@@ -10,7 +10,7 @@ import { type ShownUsage, unpackUsedHost } from './used-host.ts';
 const HOUR_SECONDS = 3_600;
 const WEEK_SECONDS = 7 * 86_400;
 
-for (const release of ['bbaf659e', '5c191af5'] as const) {
+for (const release of ['bbaf659e', '5c191af5', 'b231e4ad'] as const) {
   t.test(`a host, a pool and a VM keep their history from ${release}`, async (t) => {
     const directory = t.testdir();
     await unpackUsedHost(release, directory);

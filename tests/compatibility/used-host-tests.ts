@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { items, ok } from '../e2e/backup-tools.ts';
 import { Cluster, type Host, n3xd, until } from '../e2e/cluster.ts';
-import { PREVIOUS_RELEASE, type Release } from '../e2e/released.ts';
+import { needsRecover, type Release } from '../e2e/released.ts';
 import { opens, upgrades } from './stored-hosts.ts';
 import { digestsOf, SECRETS, unpackUsedHost } from './used-host.ts';
 
@@ -35,7 +35,7 @@ export async function testUsedHost(
   const auditFiles = globSync(file('data/audit/*/*.jsonl')).map((path) => ({ path, text: readFileSync(path, 'utf8') }));
 
   t.test('the objects are there, and the secrets have their values', async (t) => {
-    if (release !== PREVIOUS_RELEASE) await upgrades(t, old);
+    if (needsRecover(release)) await upgrades(t, old);
     await opens(t, old, lists);
     t.match(await old.json(['cluster', 'status']), { cluster: { id: clusterId } }, 'it is the same cluster');
     await revealsSecrets(t, old);

@@ -15,7 +15,7 @@ async function isRestored(t: Test, host: Host, vm: string, boot: Boot | undefine
   t.same(changed, boot.excluded ?? [], boot.backup);
 }
 
-for (const release of ['b6bebde5', 'e5356626', 'bbaf659e', '5c191af5'] as const) {
+for (const release of ['b6bebde5', 'e5356626', 'bbaf659e', '5c191af5', 'b231e4ad'] as const) {
   await t.test(release, async (t) => {
     const cluster = await Cluster.formed(1, 'linux');
     t.teardown(() => cluster.destroy());
@@ -47,7 +47,7 @@ for (const release of ['b6bebde5', 'e5356626', 'bbaf659e', '5c191af5'] as const)
   });
 }
 
-for (const release of ['bbaf659e', '5c191af5'] as const) {
+for (const release of ['bbaf659e', '5c191af5', 'b231e4ad'] as const) {
   await t.test(`the state in a target of ${release} restores its cluster, with secrets and data`, async (t) => {
     const cluster = await Cluster.create(1, 'linux');
     t.teardown(() => cluster.destroy());

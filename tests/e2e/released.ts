@@ -9,11 +9,16 @@ import { Session } from './session.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
 
-/** A released build. Only the last two have their programs here: `make-programs.ts` makes those of the others. */
-export type Release = '66b8f75' | 'b6bebde5' | 'e5356626' | 'bbaf659e' | '5c191af5';
+/** A released build. Only the last three have their programs here: `make-programs.ts` makes those of the others. */
+export type Release = '66b8f75' | 'b6bebde5' | 'e5356626' | 'bbaf659e' | '5c191af5' | 'b231e4ad';
 
-/** The release whose clusters upgrade host by host. The data directories of older ones need `n3xd recover`. */
+/** The release whose clusters upgrade host by host to this build. */
 export const PREVIOUS_RELEASE = '5c191af5';
+
+/** Whether the data directory of a release opens only after `n3xd recover`. */
+export function needsRecover(release: Release): boolean {
+  return release !== PREVIOUS_RELEASE && release !== 'b231e4ad';
+}
 
 /** The programs of a released build. */
 export class ReleasedBuild {

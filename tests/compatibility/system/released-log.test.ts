@@ -6,3 +6,4 @@ testLogs('418e983', 4);
 testLogs('b6bebde5', 5);
 testLogs('e5356626', 6);
 testLogs('bbaf659e', 7);
+testLogs('5c191af5', 8);
