@@ -24,7 +24,7 @@ export type Guest = keyof typeof ADDRESSES;
 
 const NETWORKD = 'etc/systemd/network';
 /** A guest runs what is posted to this path. */
-const SHELL_PAGE = `mkdir -p /www/cgi-bin; printf '#!/bin/sh\\\\necho; echo "$REMOTE_ADDR"; sh 2>\\&1' >/www/cgi-bin/sh; chmod +x /www/cgi-bin/sh`;
+export const SHELL_PAGE = `mkdir -p /www/cgi-bin; printf '#!/bin/sh\\\\necho; echo "$REMOTE_ADDR"; sh 2>\\&1' >/www/cgi-bin/sh; chmod +x /www/cgi-bin/sh`;
 
 function bridge(name: string, network: string, ports: string): Files {
   return {
