@@ -34,3 +34,13 @@ export function doubledPieces(): Tampering {
       input.type === 'received' && input.message.type === 'snapshotChunk' ? [input, input] : [input],
   };
 }
+
+/** Some builds take longer than a host may leave a guest's network wrong. */
+export function slowBuilds(): Tampering {
+  return {
+    ports: (host, ports) => {
+      host.driver.setBuildMs([200, 9_000]);
+      return ports;
+    },
+  };
+}

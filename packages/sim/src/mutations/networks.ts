@@ -1,4 +1,5 @@
 /** Planted bugs of networks: in the log's assignments, in the leader's counting, and in reading data back. */
+import { slowBuilds } from './circumstances.ts';
 import { bug, type Mutation } from './mutation.ts';
 
 /** Workload, and a budget of seeds. */
@@ -18,11 +19,16 @@ export const NETWORK_MUTATIONS: readonly Mutation[] = [
     find: ' || mayNeedFormer(vm)) return;',
     replace: ') return;',
   }),
-  bug('update-moves-taps-early', 'an update takes its network from a guest that still runs', REACH, {
-    file: 'machine/network/running-links',
-    find: 'if (!isOnNetworks || !inForce(tx.state, 9)) return after;',
-    replace: 'return after;',
-  }),
+  bug(
+    'update-moves-taps-early',
+    'an update takes its network from a guest that still runs',
+    { ...REACH, profile: 'calm', make: slowBuilds },
+    {
+      file: 'machine/network/running-links',
+      find: 'if (!isOnNetworks || !inForce(tx.state, 9)) return after;',
+      replace: 'return after;',
+    },
+  ),
   bug('bridge-taken-for-granted', 'a host without the bridge gets VMs of its network', REACH, {
     file: 'machine/placement/fit',
     find: 'bridgeProblem(bridges ?? [], bridge)',

@@ -47,9 +47,11 @@ const HOME_SPEC = networkSpecSchema.parse({ link: { bridge: LAN_BRIDGE } });
 
 /** The network that running VMs join and leave. */
 const ROAMED = 'roamed';
-/** Five hosts leave three addresses to VMs. */
+/** The address of a VM that stays on that network, and from which the others must be reachable. */
+const RESIDENT_ADDRESS = '10.2.0.10';
+/** Five hosts and that VM leave three addresses to the others. */
 const ROAMED_SPEC = networkSpecSchema.parse({
-  ipv4: { subnet: '10.2.0.0/28', exclude: ['10.2.0.10-10.2.0.14'] },
+  ipv4: { subnet: '10.2.0.0/28', exclude: ['10.2.0.11-10.2.0.14'] },
   holdSeconds: HOLD_SECONDS,
   link: { vxlan: 'auto' },
 });
@@ -119,6 +121,13 @@ export class NetworkClients {
     });
     const roaming = this.#random.fork(ROAMED);
     this.#send(roaming, { type: 'networkCreate', name: ROAMED, spec: ROAMED_SPEC }, () => {
+      const source = { kind: 'inline', interfaces: [{ type: 'tap', network: ROAMED, ipv4: RESIDENT_ADDRESS }] };
+      const spec = vmSpecSchema.parse({ source, memoryMib: 64 });
+      this.#send(
+        roaming,
+        { type: 'vmCreate', name: 'resident', uid: 'resident', spec, power: 'stopped' },
+        () => undefined,
+      );
       for (let number = 1; number <= ROAMERS; number++)
         this.#roam(roaming.fork(String(number)), `roamer-${number}`, 'create');
     });

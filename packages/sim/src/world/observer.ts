@@ -75,6 +75,8 @@ export interface ObservedHost {
   readonly driver: {
     /** Whether the guest of this assignment is ready and healthy. */
     isServing(name: string, epoch: number | undefined): boolean;
+    /** Sets the shortest and the longest time of a build in ms, until the faults of the run end. */
+    setBuildMs(range: readonly [number, number]): void;
   };
   readonly networks: {
     /** Whether the machine has had this network since it was started. */

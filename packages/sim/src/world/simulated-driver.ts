@@ -135,6 +135,10 @@ export class SimulatedDriver {
     this.#profile = profile;
   }
 
+  setBuildMs(buildMs: readonly [number, number]): void {
+    this.#profile = { ...this.#profile, buildMs };
+  }
+
   /** Starts a problem. Returns a function that ends it. */
   trouble(kind: DriverTrouble): () => void {
     this.#troubles.push(kind);
