@@ -63,7 +63,12 @@ export function localStorageNotes(state: ClusterState, before: Vm, { sharedStora
 /** Returns notes for `volume adopt` on what still keeps the VM on its host. */
 export function adoptionNotes(vm: Vm): Note[] {
   if (vm.spec.failover !== 'stay') return unadoptedNotes(vm);
-  const message = `drains skip ${vm.name}, because it has --failover stay: \`n3xctl vm update ${vm.memberOf?.set ?? vm.name} --failover off\` lets them move it, and --max-loss adds failovers`;
+  // The next deploy or apply would undo an update.
+  const way =
+    vm.collection === undefined
+      ? `\`n3xctl vm update ${vm.memberOf?.set ?? vm.name} --failover off\` lets them move it, and --max-loss adds failovers`
+      : `\`n3xctl vm gaps ${vm.name}\` shows what to declare for moves and failovers`;
+  const message = `drains skip ${vm.name}, because it has --failover stay: ${way}`;
   return [...unadoptedNotes(vm), { code: 'DrainsSkip', message }];
 }
 
