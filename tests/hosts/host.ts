@@ -224,8 +224,11 @@ export class Host {
     await this.isOff();
   }
 
-  /** Installs it anew while it is off: its settings are the same, the disk with its VMs is kept, and its journal for whoever reads it. */
-  async reinstall(): Promise<void> {
-    await this.#of.remove(GONE_WITH_SYSTEM);
+  /**
+   * Installs it anew while it is off: its settings are the same, the disk with its VMs is kept, and its journal for whoever reads it.
+   * `lost` are further paths from its root.
+   */
+  async reinstall(lost: readonly string[] = []): Promise<void> {
+    await this.#of.remove([...GONE_WITH_SYSTEM, ...lost]);
   }
 }

@@ -8,7 +8,7 @@ import { until } from '../../e2e/until.ts';
 import { type Deployed, deploy } from '../deploys/deploy.ts';
 import type { Host } from '../host.ts';
 import { pidOn, STEP_MS, sh } from '../own-data/wiki.ts';
-import { askGuest, Page, Repository, SECRET, SHARE, startHosts, wiki } from './from-microvm-nix.ts';
+import { askGuest, giveSecret, Page, Repository, SECRET, SHARE, startHosts, wiki } from './from-microvm-nix.ts';
 
 t.setTimeout(15 * STEP_MS);
 const page = new Page();
@@ -63,10 +63,6 @@ async function switchTo(host: Host, settings: Omit<Deployed, 'blocks'>): Promise
   const log = await sh(host, 'journalctl -o cat -t n3x-deploy -n 12');
   if (code !== 0) throw new Error(`the deploy of ${host.name} ends with ${code}: ${stderr}\n${log}`);
 }
-
-/** Installs a secret as sops-nix does, without a line break at its end. */
-const giveSecret = (host: Host, path: string, value: string, owner = 'root') =>
-  sh(host, `mkdir -p -m 751 /run/secrets; printf %s '${value}' >${path}; chown ${owner} ${path}; chmod 400 ${path}`);
 
 /** The guest keeps the same text in its share and in its image. */
 const FILES = '/var/lib/wiki/db.sqlite /var/log';

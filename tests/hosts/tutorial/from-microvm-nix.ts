@@ -8,6 +8,7 @@ import { loopDisk } from '../../compliance/pools/loop-disk.ts';
 import { until } from '../../e2e/until.ts';
 import type { Deployed } from '../deploys/deploy.ts';
 import { lanBridge, SHELL_PAGE } from '../homelabs/homelab.ts';
+import type { Host } from '../host.ts';
 import { CHECKOUT } from '../host-root.ts';
 import { Lab } from '../lab.ts';
 import { DIRECTORY, FLAKE, filesOf, giveFlake, STEP_MS, sh } from '../own-data/wiki.ts';
@@ -41,10 +42,11 @@ export function wiki(preStart = ''): Deployed['blocks'] {
 }
 
 /** Starts the hosts, until the end of the test. Only n1 knows the guest's tap, and the others call their bridge differently. */
-export async function startHosts(t: Test): Promise<Lab> {
+export async function startHosts(t: Test, hosts = 3): Promise<Lab> {
   const nas = await loopDisk('ext4', 1_024);
   const mounted = { '/mnt/nas': nas.path };
   const lab = await Lab.start({
+    hosts,
     nixos: true,
     files: { n1: lanBridge('br-lan', 1, 'vm-wiki'), n2: lanBridge('lan0', 2), n3: lanBridge('lan0', 3) },
     folders: { n1: mounted, n2: mounted, n3: mounted },
@@ -66,6 +68,10 @@ export async function startHosts(t: Test): Promise<Lab> {
   }
   return lab;
 }
+
+/** Installs a secret as sops-nix does, without a line break at its end. */
+export const giveSecret = (host: Host, path: string, value: string, owner = 'root') =>
+  sh(host, `mkdir -p -m 751 /run/secrets; printf %s '${value}' >${path}; chown ${owner} ${path}; chmod 400 ${path}`);
 
 /** Runs a script in the guest, from another machine on the LAN. Waits until the guest answers at its address. */
 export async function askGuest(lab: Lab, script: string): Promise<string> {

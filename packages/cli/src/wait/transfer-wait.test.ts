@@ -7,6 +7,7 @@ import { runCli } from '../testing/run-cli.ts';
 
 for (const [line, operation] of [
   ['backup create web', 'createBackup'],
+  ['backup restore web --in-place', 'restoreBackup'],
   ['vm snapshot web', 'snapshotVm'],
 ] as const) {
   t.test(`${line} asks again when a long transfer has ended, and only then`, async (t) => {
@@ -15,7 +16,7 @@ for (const [line, operation] of [
     api.on(operation, () => {
       seen.push('request');
       throw seen.length === 1
-        ? apiError(ERROR_CODES.conflict, 'its data is being taken over', { isTransferring: true })
+        ? apiError(ERROR_CODES.conflict, 'its data is being taken over', { name: 'web', isTransferring: true })
         : apiError(ERROR_CODES.conflict, 'the answer to the second request');
     });
     api.on('getVm', () => {

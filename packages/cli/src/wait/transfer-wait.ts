@@ -13,14 +13,14 @@ import { pollWithProgress } from './poll.ts';
 export const TRANSFER_TIMEOUT_MS = 24 * 3_600_000;
 
 /** Makes a request for which the host first takes over the VM's own data, and repeats it if that takes long. */
-export async function afterTakeOver<T>(context: Context, name: string, ask: () => Promise<T>): Promise<T> {
+export async function afterTakeOver<T>(context: Context, ask: () => Promise<T>): Promise<T> {
   const deadline = context.deadline(TRANSFER_TIMEOUT_MS);
   for (;;) {
     try {
       return await ask();
     } catch (error) {
       if (!(error instanceof N3xError) || error.details?.['isTransferring'] !== true) throw error;
-      await untilTransferred(context, name, deadline);
+      await untilTransferred(context, String(error.details['name']), deadline);
     }
   }
 }

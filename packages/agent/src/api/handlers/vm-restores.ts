@@ -259,7 +259,11 @@ async function restoreInPlace(
   for (const action of ['vm.stop', ...(start ? ['vm.start'] : [])])
     call.caller.require({ action, name, project: projectOf(name) });
   for (const volume of volumes) call.caller.require(vmVolumeNeed('volume.restore', name, volume.name));
-  const state = await call.stateFor('linearizable');
+  const present = (await call.stateFor('linearizable')).vm(name);
+  // On a reinstalled host, the guest has plain images and folders where the backup has volumes.
+  const isPlain = ({ name: saved }: { name: string }) => !present?.volumes?.some((one) => one.name === saved);
+  if (call.dryRun === undefined && manifest.declared?.some(isPlain)) await adoptOwnData(call, name);
+  const state = call.stateNow();
   const vm = state.vm(name);
   if (vm === undefined)
     throw new N3xError('N3X_NOT_FOUND', `VM ${name} does not exist: leave out --in-place to create it from the backup`);

@@ -51,7 +51,7 @@ async function download(
   write: (bytes: Uint8Array) => Promise<unknown>,
 ) {
   const { client, terminal } = context;
-  const started = await afterTakeOver(context, name, () =>
+  const started = await afterTakeOver(context, () =>
     client.call('exportVm', { deadline: context.requestDeadline(), params: { name }, body: { quiesce } }),
   );
   context.warn(started.notes);

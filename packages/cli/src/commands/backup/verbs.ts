@@ -45,7 +45,7 @@ function backupSelection(context: Context, [backup = '']: readonly string[], { t
 export function now(context: Context, [name = '']: readonly string[], flags: Flags): Promise<void> {
   const body = { target: flags.target, quiesce: flags.quiesce, full: flags.full };
   return runJob(context, flags, () =>
-    afterTakeOver(context, name, () => context.call('createBackup', { params: { name }, body })),
+    afterTakeOver(context, () => context.call('createBackup', { params: { name }, body })),
   );
 }
 
@@ -79,7 +79,7 @@ export function restore(context: Context, args: readonly string[], flags: Flags)
   }
   const as = flags.as === undefined ? undefined : vmNameIn(context.project, flags.as);
   const body = { ...backupSelection(context, args, flags), as, inPlace: flags.inPlace, ...newVmFields(flags) };
-  return runJob(context, flags, () => context.call('restoreBackup', { body }));
+  return runJob(context, flags, () => afterTakeOver(context, () => context.call('restoreBackup', { body })));
 }
 
 /** `backup test BACKUP`. */

@@ -59,7 +59,7 @@ export function create(context: Context, [ref = '', name]: readonly string[], fl
 /** `vm snapshot VM [NAME]`. */
 export function createOfVm(context: Context, [vm = '', name]: readonly string[], flags: CreateFlags): Promise<void> {
   return takeSnapshot(context, name, flags, (request) =>
-    afterTakeOver(context, vm, () => context.call('snapshotVm', { ...request, params: { name: vm } })).catch(
+    afterTakeOver(context, () => context.call('snapshotVm', { ...request, params: { name: vm } })).catch(
       (error: unknown) => {
         const isMissing = error instanceof N3xError && error.code === ERROR_CODES.notFound;
         // The user probably typed `vm snapshot list`, which is read as a snapshot of a VM named `list`.
