@@ -11,7 +11,7 @@ const HOST: ObservedHost = {
   clock: { wallMs: 0 },
   disk: { keeps: () => true },
   networks: { hasMade: () => true, admits: () => true, msSinceDnsRemoval: () => 0 },
-  driver: { isServing: () => false },
+  driver: { isServing: () => false, setBuildMs: () => undefined },
 };
 
 function vm(restart: VmSpecInput['restart'], generation = 1): DriverVm {
