@@ -26,10 +26,15 @@ export const SOURCE_MUTATIONS: readonly Mutation[] = [
     find: '.filter((pin) => pin.agentId === undefined);',
     replace: '.map((pin) => ({ ...pin, agentId: undefined }));',
   }),
-  bug('agent-build-repeated', "an agent that repeats another one's build takes it for its own", VOUCHING, {
-    find: 'if (built.agentId !== undefined) return vm.status.built;',
-    replace: '',
-  }),
+  bug(
+    'agent-build-repeated',
+    "an agent that repeats another one's build takes it for its own",
+    { ...VOUCHING, hosts: 1 },
+    {
+      find: 'if (built.agentId !== undefined) return vm.status.built;',
+      replace: '',
+    },
+  ),
   bug('agent-rollback-believed', 'a rollback returns to the runner that an agent claims to have booted', VOUCHING, {
     find: '...(hasRunner && { agentId: hostId }),',
     replace: '',
