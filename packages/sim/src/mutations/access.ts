@@ -93,10 +93,15 @@ export const ACCESS_MUTATIONS: readonly Mutation[] = [
     find: 'function dropInvitationsBy(tx: Transaction, name: string): void {',
     replace: 'function dropInvitationsBy(tx: Transaction, name: string): void { return;',
   }),
-  bug('owner-grants-any-role', 'a user who may grant roles can grant stronger ones', WHERE, {
-    find: 'const refusal = cannotGive(tx, grant) ?? tooManyGrants(user, grant);',
-    replace: 'const refusal = cannotGive({ state: tx.state }, grant) ?? tooManyGrants(user, grant);',
-  }),
+  bug(
+    'owner-grants-any-role',
+    'a user who may grant roles can grant stronger ones',
+    { ...WHERE, profile: 'calm' },
+    {
+      find: 'const refusal = cannotGive(tx, grant) ?? tooManyGrants(user, grant);',
+      replace: 'const refusal = cannotGive({ state: tx.state }, grant) ?? tooManyGrants(user, grant);',
+    },
+  ),
   bug('key-makes-keys', 'a machine key can create further keys', WHERE, {
     find: "tx.state.table('key').get(used)?.type === 'machine'",
     replace: 'false',
