@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import t from 'tap';
 import { withOutsideNetwork } from '../../scripts/reporting/network.ts';
+import { bootsGuest } from '../packaging/first-guest.ts';
 import { copySources, usersEnvironment } from '../packaging/npm-package.ts';
 
 const run = promisify(execFile);
@@ -30,4 +31,5 @@ t.test('the programs work after npm has deleted its clone', async (t) => {
   for (const file of ['agent/systemd/n3xd.service', 'agent/monitoring/alerts.yml', 'cli/dist/manual/index.html']) {
     t.ok(existsSync(join(prefix, 'lib/node_modules/n3x/packages', file)), file);
   }
+  await bootsGuest(t, prefix);
 });

@@ -10,6 +10,7 @@ import { call } from '@n3x/agent/api/test-cluster';
 import t from 'tap';
 import { Cluster, until } from '../e2e/cluster.ts';
 import { Session } from '../e2e/session.ts';
+import { bootsGuest } from './first-guest.ts';
 import { pack, usersEnvironment } from './npm-package.ts';
 
 const ROOT = resolve(import.meta.dirname, '..', '..');
@@ -34,6 +35,8 @@ await t.test('npm packs and installs it', async (t) => {
     t.same(await run(join(prefix, 'bin', name), ['--version'], { env }), { stdout: `${version}\n`, stderr: '' }, name);
   }
 });
+
+await bootsGuest(t, prefix);
 
 t.test('it brings the units, the alerts and the dashboards', async (t) => {
   for (const folder of ['packages/agent/systemd', 'packages/agent/monitoring']) {
