@@ -27,7 +27,7 @@ interface Counts {
 
 /**
  * Sends one burst at a time, through any host except the one with the slow link. During a burst, another user sends
- * small changes.
+ * small changes, and the leader sometimes hands its office over.
  */
 class BurstWorkload extends RecurringActivity {
   readonly #counts: Counts;
@@ -48,7 +48,9 @@ class BurstWorkload extends RecurringActivity {
     const host = this.world.hosts[this.random.below(this.world.hosts.length - 1)];
     if (host === undefined) return;
     if (this.#inFlight > 0) {
-      this.#send(host, 'other', 1, () => undefined);
+      // Only its first lease after an election needs every entry, so only then does an agent suffer from lagging.
+      if (this.random.below(3) === 0) this.world.leader?.input({ type: 'handOver' });
+      else this.#send(host, 'other', 1, () => undefined);
       return;
     }
     this.#changesLeft = CHANGES;

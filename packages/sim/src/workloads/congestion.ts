@@ -14,6 +14,8 @@ const EARLIEST_START_MS = 5_000;
 /** In each step, a link's latency grows by `byMs` in each direction. */
 const STEPS = { count: 72, everyMs: 500, byMs: 12.5 };
 const VICTIMS = ['leader', 'leader', 'follower', 'all'] as const;
+/** A link between two slow hosts has both delays. A follower gets so slow that no lease lasts through it as a relay. */
+const PACES = { leader: 1, follower: 2, all: 0.5 };
 
 /**
  * Adds congestion to a run. Without other faults (`hasNoFaults`), it checks that a slow link freezes no VM on other
@@ -21,7 +23,7 @@ const VICTIMS = ['leader', 'leader', 'follower', 'all'] as const;
  */
 export function congestionFeature(world: () => World, random: Random, hasNoFaults: boolean): WorkloadFeature {
   const counts = { slowLeadersReplaced: 0, leadersKept: 0 };
-  const victim = VICTIMS[random.below(VICTIMS.length)];
+  const victim = VICTIMS[random.below(VICTIMS.length)] ?? 'leader';
   let slowHostIds: readonly number[] = [];
   let termAtStart: number | undefined;
   let isFinished = false;
@@ -35,8 +37,7 @@ export function congestionFeature(world: () => World, random: Random, hasNoFault
       throw new Violation(UNDISTURBED, 'the leader was deposed, although no other one could do better');
   };
   const grow = (step: number): void => {
-    // A link between two slow hosts has both delays.
-    const ms = (step * STEPS.byMs) / (victim === 'all' ? 2 : 1);
+    const ms = step * STEPS.byMs * PACES[victim];
     const latency = { minMs: ms, maxMs: ms, slowPermille: 0, slowMs: ms };
     const links = { ...LINK_PROFILES.default, latency, lossPermille: 0, duplicatePermille: 0, reorderPermille: 0 };
     for (const id of slowHostIds) world().network.shape(id, links);
