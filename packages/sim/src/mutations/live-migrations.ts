@@ -11,10 +11,15 @@ export const LIVE_MUTATIONS: readonly Mutation[] = [
     find: "['-S', '-incoming', 'defer']",
     replace: "['-incoming', 'defer']",
   }),
-  bug('source-resumes-late', 'a source that has let go sends cont after a timeout', LIVE, {
-    find: "failed(turn, vm, move, 'the hand-over to the new host timed out')",
-    replace: 'resumeStep(turn, vm, move.index)',
-  }),
+  bug(
+    'source-resumes-late',
+    'a source that has let go sends cont after a timeout',
+    { ...LIVE, profile: 'one-by-one' },
+    {
+      find: "failed(turn, vm, move, 'the hand-over to the new host timed out')",
+      replace: 'resumeStep(turn, vm, move.index)',
+    },
+  ),
   bug('source-resumes-at-restart', 'a restarted source sends cont without the log', LIVE, {
     find: "if (phase === 'broken') return failed(turn, vm, move, problem);",
     replace: "if (phase === 'broken') return resumeStep(turn, vm, move.index);",
