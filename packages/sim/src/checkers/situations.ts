@@ -1,10 +1,11 @@
 /** Checks that what n3x tells users in an outage is true: what comes next, and afterwards how long each freeze was. */
+import { describeError } from '@n3x/core/base/errors';
 import { inForce } from '@n3x/core/machine/in-force';
 import type { ClusterState } from '@n3x/core/machine/state/state';
 import type { ObjectChange } from '@n3x/core/model/object';
 import { situationsOf } from '@n3x/core/situation/situations';
 import { type ObservedHost, Violation, type WorldObserver } from '../world/observer.ts';
-import { rule } from '../world/rule.ts';
+import { NO_CRASH, rule } from '../world/rule.ts';
 import type { World } from '../world/world.ts';
 import type { LogViews } from './log-views.ts';
 import type { AppliedProposal } from './reference-machine.ts';
@@ -35,6 +36,15 @@ interface Outlook {
   /** Undefined if the VM waits. */
   readonly start: { readonly host: string | undefined; readonly atMs: number } | undefined;
   lateChecks: number;
+}
+
+/** The situations that a host shows. They rehearse commands, so they can break an invariant before any loop does. */
+function situationsAt(state: ClusterState, standpoint: Parameters<typeof situationsOf>[1]) {
+  try {
+    return situationsOf(state, standpoint, () => true);
+  } catch (cause) {
+    throw new Violation(NO_CRASH, `${standpoint.name}: ${describeError(cause)}`, { cause });
+  }
 }
 
 /** Holds the first situation of each VM against what happens, until something intervenes. */
@@ -120,8 +130,7 @@ export class SituationChecker {
       if (timeline.nowMs > (outlook.start?.atMs ?? Number.POSITIVE_INFINITY) && ++outlook.lateChecks > LATE_CHECKS)
         throw new Violation(KEEPS_PROMISE, `VM ${name} does not start on ${outlook.start?.host} at its time`);
     }
-    const standpoint = { name: leader.name, leaderId: leader.id, wallMs: leader.clock.wallMs };
-    const all = situationsOf(state, standpoint, () => true);
+    const all = situationsAt(state, { name: leader.name, leaderId: leader.id, wallMs: leader.clock.wallMs });
     const facts = new Set(
       all.flatMap(({ kind, name, fact }) => (kind === 'host' && this.#lostNames.has(name) ? fact : [])),
     );
