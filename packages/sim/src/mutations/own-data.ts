@@ -46,7 +46,7 @@ export const OWN_DATA_MUTATIONS: readonly Mutation[] = [
   bug(
     'adoption-counts-early',
     'an adoption counts when its VM loses its host before the last entry',
-    { ...OWN, profile: 'leases', budget: 100 },
+    { ...OWN, workload: 'late-adoptions', profile: 'leases', budget: 100 },
     {
       find: 'created || !volumeTransfer.volumes.includes(uid)',
       replace: 'true',

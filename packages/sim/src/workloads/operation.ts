@@ -172,6 +172,8 @@ export interface Workload {
   readonly shaping?: true;
   /** Adds guests with their own images and shares. Their users replace those of `data`. */
   readonly ownData?: true;
+  /** With `ownData`: users leave that data alone until the guest's host has failed. */
+  readonly lateAdoptions?: true;
   /** Whether users make copies of guests that have their own MACs, addresses and folders. */
   readonly twins?: true;
   /** Adds guests that need a credential and a bridge of their host. Their users replace those of `data`. */

@@ -74,10 +74,12 @@ export class OwnDataFeature implements WorkloadFeature {
   readonly #world: () => World;
   readonly #random: Random;
   readonly #failovers: FailoverRequests;
+  readonly #adoptsLate: boolean;
   #guestsCreated = 0;
   #isFinished = false;
 
-  constructor(world: () => World, state: () => ClusterState | undefined, random: Random) {
+  constructor(world: () => World, state: () => ClusterState | undefined, random: Random, adoptsLate = false) {
+    this.#adoptsLate = adoptsLate;
     this.#world = world;
     this.#random = random;
     this.#failovers = new FailoverRequests(random);
@@ -118,8 +120,19 @@ export class OwnDataFeature implements WorkloadFeature {
     const vm = pick(vms);
     if (vm === undefined || vms.length < GUEST_COUNT)
       return through.loop?.status.hasQuorum ? [this.#create(through, pick)] : [];
+    if (this.#adoptsLate) return this.#lateAdoption(state, vm);
     const request = drawRequest({ state, vm, pick, random: this.#random });
     return [...(request === undefined ? [] : [request]), ...this.#failovers.next(state, vms, pick)];
+  }
+
+  /** Lets a VM fail over, and adopts its data once its host has failed. On a healthy host, an adoption ends at once. */
+  #lateAdoption(state: ClusterState, { name, spec, assignment }: Vm): Command[] {
+    if (spec.failover !== 'restart')
+      return [{ type: 'vmUpdate', name, spec: { ...spec, failover: 'restart' }, rebuild: false }];
+    const host = state.host(assignment?.hostId);
+    const machine = host?.reachable === true ? this.#world().hostById(host.id) : undefined;
+    const hasFailed = machine !== undefined && (!machine.isUp || machine.isStalled);
+    return hasFailed ? [{ type: 'vmAdoptVolumes', name, places: [], own: 'all' }] : [];
   }
 
   /**

@@ -56,7 +56,7 @@ function* microvmFeatures(
   state: () => ClusterState | undefined,
   random: Random,
 ): Generator<WorkloadFeature> {
-  if (workload.ownData) yield new OwnDataFeature(world, state, random.fork('own data'));
+  if (workload.ownData) yield new OwnDataFeature(world, state, random.fork('own data'), workload.lateAdoptions);
   if (workload.needs) yield new NeedsFeature(world, random.fork('needs'));
   if (workload.deploys) yield new DeployFeature(world, state, random.fork('deploys'));
 }

@@ -212,4 +212,15 @@ export const WORKLOADS: Readonly<Record<string, Workload>> = {
     cordons: { pauseMs: 500, uncordonOneIn: 20 },
     next: (source) => vmWrite(source, 'running'),
   },
+  'late-adoptions': {
+    name: 'late-adoptions',
+    summary: 'guests that may fail over, whose own data is to become volumes just when their host fails',
+    clients: 1,
+    pauseMs: 3_000,
+    membership: false,
+    ownData: true,
+    lateAdoptions: true,
+    data: 'replicas',
+    next: vmRead,
+  },
 };
