@@ -28,7 +28,7 @@ const VARIABLES: Variables = [
   [/\bv\d+-\d\b/g, 'VOLUME'],
   [/(?:\d{4}-\d\d-\d\dT)?\d\d:\d\d:\d\dZ?/g, 'TIME'],
   [/\b[\d.]+(?: m?s\b|[BKMG]\/s)/g, 'FIGURE'],
-  [/\b\d+[sm]\b|(?<=waits )\d:\d\d/g, 'AGE'],
+  [/\b\d+[sm]\b|(?<= in )\d:\d\d|(?<=copy of )\d\d:\d\d/g, 'AGE'],
   [/\b\d+(?:\.\d)? [MG]iB/g, 'SIZE'],
   [/\br\d+\b/g, 'ROLLOUT'],
   [/\([0-9a-z]{7}\)/g, 'SYSTEM'],
