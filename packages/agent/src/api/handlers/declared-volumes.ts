@@ -123,7 +123,8 @@ function isUnsettled({ volumeTransfer, power, status, generation }: Vm): boolean
 
 /** Whether the host of a VM is about to start its guest. After a release, nothing would. */
 function isAboutToStart(state: ClusterState, vm: Vm): boolean {
-  const isStopped = vm.power === 'running' && vm.status.pid === undefined;
+  // The guest of a VM that is just being adopted runs, but the log lacks its process.
+  const isStopped = vm.power === 'running' && vm.status.pid === undefined && vm.status.reason !== 'Adopted';
   const isUp = state.host(vm.assignment?.hostId)?.reachable === true;
   // The release itself refuses a busy VM, and names the activity.
   return isStopped && isUp && isUnsettled(vm) && !isBusy(state, vm, 'release');
