@@ -22,7 +22,7 @@ const hostOf = (line: string) => lab.host(/# on (n\d)/.exec(line)?.[1] ?? 'n1');
 
 /** Runs a line in root's terminal. It must succeed, so it must ask no question unless it has an `answer`. */
 async function type(line: string, host = hostOf(line), answer = ''): Promise<string> {
-  const terminal = ['script', '-qec', `stty cols 120 rows 40; cd /root; ${line}`, '/dev/null'] as const;
+  const terminal = ['script', '-qec', `stty cols 120 rows 40; cd /srv; ${line}`, '/dev/null'] as const;
   const { code, stdout } = await host.run(terminal, { input: answer, timeoutMs: STEP_MS });
   // Spinners overwrite their line.
   const output = stripVTControlCharacters(stdout).replace(/\r+\n/g, '\n').replace(/.*\r/g, '');
@@ -127,7 +127,7 @@ await step("3. Get yesterday's file", async (t) => {
   const id = cell(await typeNext('backup list'), 'wiki', 'ID') ?? '';
   t.match(await type(page.next('backup files').replace('ID', id)), 'db.sqlite');
   await type(page.next('backup get').replace('ID', id));
-  t.equal(await n1.read('/root/db.sqlite'), 'monday\n');
+  t.equal(await n1.read('/srv/db.sqlite'), 'monday\n');
   await repository.write(page.next('libguestfs'));
   t.same([await bootId(), await guestHas()], [boot, having('tuesday')], 'the guest keeps running');
 });
